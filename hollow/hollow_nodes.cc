@@ -8,11 +8,13 @@
 #include <unordered_map>
 #include <vector>
 
+#include "api/codec/json.h"
 #include "api/pod.h"
 #include "api/standing_lease.h"
 #include "api/status.h"
 #include "api/util.h"
 #include "base/clock.h"
+#include "base/file.h"
 #include "base/log.h"
 #include "client/informer.h"
 #include "client/workqueue.h"
@@ -48,6 +50,11 @@ struct HollowNodes::Impl {
             nodes[static_cast<std::size_t>(i)].name = options.prefix + std::to_string(i);
             by_name[nodes[static_cast<std::size_t>(i)].name] = i;
         }
+        for (const auto& shape : options.shapes) {
+            const auto [it, is_new] = by_name.emplace(api::key_of(*shape), nodes.size());
+            if (is_new) nodes.emplace_back().name = it->first;
+            nodes[static_cast<std::size_t>(it->second)].shape = api::as<Node>(shape);
+        }
         pods.add_index(kByNode, [](const api::Message& pod) -> std::vector<std::string> {
             return {api::as<Pod>(pod).spec().nodename()};
         });
@@ -65,6 +72,7 @@ struct HollowNodes::Impl {
         std::string name;
         std::string uid;  // "" until it is registered
         api::Ptr<Lease> lease;
+        api::Ptr<Node> shape;  // may be null
         base::SteadyTime renewed{};
         base::SteadyTime reported{};
         bool up = true;
@@ -188,8 +196,9 @@ struct HollowNodes::Impl {
         if (!found) {
             if (adopted || !api::is_not_found(found.error())) co_return found.error();
             auto wanted = std::make_shared<Node>(hollow_node(node->name));
+            if (node->shape) wanted->MergeFrom(*node->shape);
             if (!options.leave_status) {
-                set_node_status(wanted.get(), index, api::wall_now());
+                set_adopted_status(wanted.get(), index, api::wall_now());
                 kubelets.describe(index, wanted.get());
             }
             found = co_await client->create<Node>(std::move(wanted));
@@ -202,6 +211,7 @@ struct HollowNodes::Impl {
                 set_adopted_status(next.get(), index, api::wall_now());
             } else {
                 set_node_status(next.get(), index, api::wall_now());
+                if (node->shape) set_node_amounts(node->shape->status(), next.get());
                 kubelets.describe(index, next.get());
                 families.add_ipv6(hollow_node_ip(index), next.get());
             }
@@ -439,6 +449,23 @@ struct HollowNodes::Impl {
     std::uint32_t next_ip = 0;
     int registered = 0;
 };
+
+base::Result<std::vector<api::ObjectPtr>> read_nodes_file(const std::string& file) {
+    std::vector<api::ObjectPtr> out;
+    if (file.empty()) return out;
+    TRY(const std::string text, base::read_file(file));
+    const auto items = api::parse_json(text);
+    if (!items || !items->is_array()) return base::invalid_argument(file + ": is not a JSON array");
+    for (const auto& item : items->get_array()) {
+        auto node = std::make_shared<Node>();
+        if (const auto read = api::from_value(item, node.get()); !read)
+            return read.error().with_context(file);
+        if (node->metadata().name().empty())
+            return base::invalid_argument(file + ": each Node needs metadata.name");
+        out.push_back(std::move(node));
+    }
+    return out;
+}
 
 HollowNodes::HollowNodes(base::Loop& loop, std::shared_ptr<api::Client> client,
                          HollowNodesOptions options)

@@ -27,6 +27,8 @@ struct PodBehavior {
 struct HollowNodesOptions {
     int count = 1;
     std::string prefix = "hollow-node-";
+    // More nodes, which have their own names, labels, taints and capacity.
+    std::vector<api::ObjectPtr> shapes;
     // From binding to Running.
     base::Millis start_delay{100};
     base::Millis lease_period{10 * 1000};
@@ -50,6 +52,9 @@ struct HollowNodesOptions {
     // Leases are not renewed (api/standing_lease.h). Only in virtual time.
     bool standing_leases = false;
 };
+
+// The Nodes of a JSON array; none if `file` is "". Errors name it. Blocking.
+base::Result<std::vector<api::ObjectPtr>> read_nodes_file(const std::string& file);
 
 class HollowNodes {
   public:

@@ -107,14 +107,19 @@ void set_node_status(Node* node, int index, WallTime now) {
     info->set_architecture("amd64");
 }
 
-void set_adopted_status(Node* node, int index, WallTime now) {
-    const api::core::NodeStatus given = node->status();
-    set_node_status(node, index, now);
+void set_node_amounts(const api::core::NodeStatus& given, Node* node) {
     auto* status = node->mutable_status();
     for (const auto& [name, amount] : given.capacity())
         (*status->mutable_capacity())[name] = (*status->mutable_allocatable())[name] = amount;
     for (const auto& [name, amount] : given.allocatable())
         (*status->mutable_allocatable())[name] = amount;
+}
+
+void set_adopted_status(Node* node, int index, WallTime now) {
+    const api::core::NodeStatus given = node->status();
+    set_node_status(node, index, now);
+    auto* status = node->mutable_status();
+    set_node_amounts(given, node);
     for (auto& condition : *status->mutable_conditions())
         for (const auto& before : given.conditions())
             if (before.type() == condition.type() && before.type().ends_with("Pressure") &&

@@ -23,5 +23,7 @@ void set_node_status(api::core::Node* node, int index, WallTime now);
 void set_adopted_status(api::core::Node* node, int index, WallTime now);
 // On top of what the lease was; made anew when that has no name.
 void renew_lease(api::coordination::Lease* lease, const api::core::Node& node, WallTime now);
+// Overrides the capacity and the allocatable amounts that `given` has.
+void set_node_amounts(const api::core::NodeStatus& given, api::core::Node* node);
 
 }  // namespace tools

@@ -134,6 +134,10 @@ base::Task<void> HollowVolumes::reconcile(std::string key) {
         co_return base::Status();
     if (!claim->spec().volumename().empty()) co_return co_await resize(claim);
     auto volume = volume_for(*claim);
+    // Its CSIDriver tells whether it attaches. A name with a slash is not a CSI driver's.
+    if (provisioner.find('/') == provisioner.npos)
+        volume->mutable_spec()->mutable_persistentvolumesource()->mutable_csi()->set_driver(
+            std::string(provisioner));
     const std::string selected(api::annotation(*claim, "volume.kubernetes.io/selected-node"));
     if (provisioner != kProvisioner && !selected.empty()) {
         CO_TRY(const auto node, co_await client_->get<api::core::Node>("", selected));

@@ -2,6 +2,7 @@
 
 #include <fmt/ranges.h>
 
+#include <algorithm>
 #include <boost/json/value.hpp>
 #include <vector>
 
@@ -20,7 +21,7 @@ constexpr DoubtText kDoubts[] = {
      "The input has no Nodes, so their sizes, zones and taints are unknown"},
     {Doubt::kVolumes, "volumes",
      "The input lacks the volumes of these PVCs, so they are assumed to attach to any node"},
-    {Doubt::kPdbs, "pdbs", "The input does not list PDBs, so none is assumed to block"},
+    {Doubt::kPdbs, "pdbs", "The input does not list PDBs, so none is assumed for"},
     {Doubt::kTiming, "timing",
      "No PDB protects these in the drain, so their replacements are assumed to start in time"},
     {Doubt::kOwners, "owners",
@@ -35,6 +36,12 @@ constexpr DoubtText kDoubts[] = {
      "These HPAs lack a metric or a request, so they cannot follow the load"},
     {Doubt::kEtcd, "etcd",
      "The input does not show where etcd runs, so it is assumed to survive the loss of"},
+    {Doubt::kQuorum, "quorum",
+     "These have no minAvailable objective, and are assumed to need a quorum"},
+    {Doubt::kWebhooks, "webhooks",
+     "The matchConditions of a webhook are assumed to match the pods of"},
+    {Doubt::kAutoscaler, "autoscaler",
+     "The input lacks the autoscaler's settings, so it is assumed to do nothing for"},
 };
 
 }  // namespace
@@ -47,6 +54,10 @@ base::Result<Doubt> parse_doubt(const std::string& name) {
     }
     return base::invalid_argument(
         fmt::format("unknown assumption \"{}\"; use {}", name, fmt::join(names, ", ")));
+}
+
+const char* doubt_name(Doubt doubt) {
+    return std::ranges::find(kDoubts, doubt, &DoubtText::doubt)->name;
 }
 
 void Caveats::note(const std::string& why, std::string name) {
@@ -64,8 +75,22 @@ void Caveats::merge(const Caveats& other) {
         doubts_[doubt].insert(subjects.begin(), subjects.end());
 }
 
-json::array Caveats::report(const std::set<std::string>& disturbed,
-                            const std::set<Doubt>& assumed) const {
+std::set<Doubt> Caveats::doubts_about(const std::string& workload) const {
+    std::set<Doubt> out;
+    for (const auto& [doubt, subjects] : doubts_)
+        for (const auto& [name, about] : subjects)
+            if (name == workload || about == workload) out.insert(doubt);
+    return out;
+}
+
+bool Caveats::any(const Counts& counts) const {
+    for (const auto& [doubt, subjects] : doubts_)
+        for (const auto& [name, workload] : subjects)
+            if (counts(doubt, name, workload)) return true;
+    return false;
+}
+
+json::array Caveats::report(const Counts& counts) const {
     const auto list = [](const auto& names) { return json::array(names.begin(), names.end()); };
     json::array out;
     for (const DoubtText& text : kDoubts) {
@@ -74,8 +99,7 @@ json::array Caveats::report(const std::set<std::string>& disturbed,
         std::set<std::string> decisive;
         for (const auto& [name, workload] : doubts_.at(text.doubt)) {
             names.insert(name);
-            if (!assumed.contains(text.doubt) && (workload.empty() || disturbed.contains(workload)))
-                decisive.insert(name);
+            if (counts(text.doubt, name, workload)) decisive.insert(name);
         }
         out.push_back({{"why", text.why},
                        {"names", list(names)},

@@ -1,8 +1,9 @@
 #pragma once
 // Caveats: where a simulation differs from the real cluster. A note is only listed. A doubt marks
-// an assumption that could change the outcome, and so prevents a PASS. Pure.
+// an assumption that could change the outcome, so that the verdict is INCONCLUSIVE. Pure.
 
 #include <boost/json/array.hpp>
+#include <functional>
 #include <map>
 #include <set>
 #include <string>
@@ -27,10 +28,14 @@ enum class Doubt {
     kDrift,
     kMetrics,
     kEtcd,
+    kQuorum,
+    kWebhooks,
+    kAutoscaler,
 };
 
 // By the name that `assume` takes. InvalidArgument lists the names.
 base::Result<Doubt> parse_doubt(const std::string& name);
+const char* doubt_name(Doubt doubt);
 
 // As the workload of a doubt: it counts if any node is added.
 inline constexpr const char* kNewNodes = "new nodes";
@@ -42,10 +47,13 @@ class Caveats {
     // It counts if `workload` is disturbed. Without one, it always counts.
     void doubt(Doubt doubt, std::string name, std::string workload = {});
     void merge(const Caveats& other);
+    std::set<Doubt> doubts_about(const std::string& workload) const;
 
+    // Whether a doubt affects the verdict.
+    using Counts = std::function<bool(Doubt, const std::string& name, const std::string& workload)>;
+    bool any(const Counts& counts) const;
     // The rows of the report's "leftOut", doubts first. Their "decisive" has the names that count.
-    json::array report(const std::set<std::string>& disturbed,
-                       const std::set<Doubt>& assumed) const;
+    json::array report(const Counts& counts) const;
 
   private:
     std::map<std::string, std::set<std::string>> notes_;

@@ -6,6 +6,7 @@
 
 #include "simulate/cures.h"
 #include "simulate/forks.h"
+#include "simulate/model/autoscaling.h"
 #include "simulate/model/nodes.h"
 #include "simulate/report/report.h"
 #include "simulate/report/verdict.h"
@@ -18,41 +19,43 @@ namespace {
 constexpr int kCureRounds = 3;
 
 // One workload with one cause, over all trials of a round.
-struct Finding {
-    std::string cause;
-    std::string title;
-    json::object worst;  // its row in the trial that hit it hardest
-    json::array trials;
+struct Weakness {
+    Finding worst;
+    json::array trials;  // their names, that of `worst` first
     Cure cure;
     bool is_follow_up = false;  // it appeared once other cures were applied
 };
-using FindingKey = std::pair<Cause, std::string>;
-using Findings = std::map<FindingKey, Finding>;
 
-auto severity(const json::value& row) {
-    return std::tuple(row.at("downSeconds").to_number<double>(), !row.at("recovers").as_bool(),
-                      row.at("blocksDrain").as_bool());
-}
-
-Findings findings_of(const json::array& runs, const Mirror& mirror) {
-    Findings out;
-    for (const auto& run : runs)
-        for (const auto& group : rows_of(run, "causes"))
-            for (const auto& row : rows_of(group, "workloads")) {
-                const std::string cause = text_at(group, "/cause");
-                Finding& finding = out[{cause_named(cause), text_at(row, "/name")}];
-                const bool is_worst =
-                    finding.trials.empty() || severity(row) > severity(finding.worst);
-                finding.cause = cause;
-                finding.title = text_at(group, "/title");
-                finding.trials.insert(is_worst ? finding.trials.begin() : finding.trials.end(),
-                                      run.at("name"));
-                if (is_worst) finding.worst = row.as_object();
+// All trials from one state of the cluster.
+struct Round {
+    explicit Round(json::array results) : runs(std::move(results)) {
+        std::map<std::pair<Cause, std::string>, std::vector<std::pair<Finding, json::value>>> seen;
+        for (const auto& run : runs) {
+            for (const Finding& finding : findings_in(run.at("causes")))
+                seen[{finding.cause, finding.workload}].emplace_back(finding, run.at("name"));
+            for (const auto& row : run.at("nodesNeeded").as_array()) {
+                auto& most = nodes_needed[{std::string(row.at("pool").as_string()),
+                                           std::string(row.at("zone").as_string())}];
+                most = std::max(most, row.at("count").to_number<std::size_t>());
             }
-    for (auto& [key, finding] : out)
-        finding.cure = cure_for(key.first, key.second, runs, mirror);
-    return out;
-}
+        }
+        for (auto& [key, all] : seen) {
+            std::ranges::stable_sort(all, {}, [](const auto& one) { return one.first.rank(); });
+            Weakness weakness{all[0].first};
+            for (const auto& [finding, trial] : all)
+                if (finding.counts()) weakness.trials.push_back(trial);
+            if (weakness.worst.counts())
+                weaknesses.push_back(std::move(weakness));
+            else
+                notes.push_back(std::move(weakness.worst));
+        }
+    }
+
+    json::array runs;
+    std::vector<Weakness> weaknesses;
+    std::vector<Finding> notes;  // and what the baseline has
+    NodesNeeded nodes_needed;
+};
 
 // The caveats of all trials.
 json::array merged_caveats(const json::array& runs) {
@@ -78,32 +81,63 @@ json::array merged_caveats(const json::array& runs) {
     return out;
 }
 
-std::string answer_for(const json::array& runs, const Findings& findings) {
-    std::set<std::string> down;
-    std::set<std::string> others;
+std::string answer_for(const Round& round, bool has_baseline) {
+    const json::array& runs = round.runs;
+    for (const auto& row : runs[0].at("expectations").as_array())
+        if (text_at(row, "/lacks") == "running workload")
+            return "The input has no running workload.";
+    constexpr const char* kFates[] = {"went down", "had too few pods",
+                                      "blocked a drain or stayed degraded", "may be affected"};
+    std::map<std::string, int> fates;
     std::vector<std::string> parts;
-    for (const auto& [key, finding] : findings) {
-        if (key.first == Cause::kControlPlane)
+    for (const Weakness& weakness : round.weaknesses) {
+        const Finding& one = weakness.worst;
+        const int fate = one.doubt ? 3 : one.down_seconds == 0 ? 2 : one.fewest_ready > 0 ? 1 : 0;
+        if (one.cause == Cause::kControlPlane)
             parts.emplace_back("the control plane went down");
-        else if (std::get<double>(severity(finding.worst)) > 0)
-            down.insert(key.second);
-        else
-            others.insert(key.second);
+        else if (const auto it = fates.emplace(one.workload, fate).first; fate < it->second)
+            it->second = fate;
     }
-    std::erase_if(others, [&](const std::string& id) { return down.contains(id); });
-    const auto all = counted(rows_of(runs[0], "health").size(), "workload");
-    parts.insert(parts.begin(), fmt::format("{} of {} went down", down.size(), all));
-    if (!others.empty())
-        parts.push_back(fmt::format("{} blocked a drain or stayed degraded", others.size()));
-    const auto failed =
-        std::ranges::count(runs, json::value(kFail), [](const auto& r) { return r.at("verdict"); });
-    for (const auto& row : rows_of(runs[0], "expectations"))
-        if (row.as_object().contains("lacks")) return "The input has no running workload.";
-    const auto broken = already_down(runs[0].at("health"));
-    if (failed == 0)
-        return fmt::format("No workload went down in {} trials{}.", runs.size(), broken);
+    for (int fate = 0; fate < std::ssize(kFates); ++fate)
+        if (const auto count =
+                std::ranges::count(fates, fate, [](const auto& e) { return e.second; }))
+            parts.push_back(counted(count, "workload") + " " + kFates[fate]);
+    const auto failed = std::ranges::count(runs, Verdict::kFail, run_verdict);
+    if (parts.empty())
+        parts.emplace_back(failed > 0     ? "an expectation does not hold"
+                           : has_baseline ? "there is no new finding"
+                                          : "there is no finding");
     return fmt::format("{} of {} trials failed: {}{}.", failed, runs.size(), fmt::join(parts, "; "),
-                       broken);
+                       already_down(runs[0].at("health")));
+}
+
+// The user's expectations come first in each trial. Each gets the first trial that fails it.
+json::array merged_expectations(const json::array& runs, std::size_t count) {
+    json::array out;
+    for (std::size_t i = 0; i < count; ++i) {
+        const auto& run = *std::ranges::min_element(runs, {}, [&](const json::value& one) {
+            return one.at("expectations").at(i).at("holds").as_bool();
+        });
+        out.emplace_back(run.at("expectations").at(i)).as_object()["trial"] = run.at("name");
+    }
+    return out;
+}
+
+// For manifests that come without a cluster.
+base::Status add_default_cluster(Scenario* setup, Input* input) {
+    setup->nodes.push_back({.origin = "the default cluster",
+                            .name = "default",
+                            .count = 6,
+                            .zones = {"a", "b", "c"},
+                            .capacity = {{"cpu", "32"}, {"memory", "256Gi"}}});
+    if (std::ranges::count(input->objects, "StorageClass", &InputObject::kind) > 0) return {};
+    const json::object is_default{{"storageclass.kubernetes.io/is-default-class", "true"}};
+    return input->add({{"apiVersion", "storage.k8s.io/v1"},
+                       {"kind", "StorageClass"},
+                       {"metadata", {{"name", "standard"}, {"annotations", is_default}}},
+                       {"provisioner", "zonal.coxswain.io"},
+                       {"volumeBindingMode", "WaitForFirstConsumer"}},
+                      "the default cluster");
 }
 
 // Nodes of different classes cannot stand in for each other.
@@ -137,58 +171,110 @@ bool is_doubted(const std::string& workload, const json::array& caveats) {
 
 class Check {
   public:
-    Check(const Scenario& setup, const Dump& dump, const CheckOptions& options,
-          const Progress& progress)
-        : simulation_(setup, dump), options_(options), progress_(progress) {}
+    Check(const Scenario& setup, const Dump& dump, const Autoscaling& autoscaling,
+          const CheckOptions& options, const Progress& progress)
+        : setup_(setup),
+          dump_(dump),
+          autoscaling_(autoscaling),
+          simulation_(setup, dump),
+          options_(options),
+          progress_(progress) {}
 
     base::Result<json::object> run() {
         progress_(0, "warming up");
         TRY_VOID(simulation_.warm_up());
-        TRY(json::array runs, run_trials("trying"));
-        Findings latest = findings_of(runs, simulation_.mirror());
-        json::object check{{"verdict", worst_verdict(runs)}, {"answer", answer_for(runs, latest)}};
-        findings_.assign(latest.begin(), latest.end());
-        json::array cured_caveats;
+        TRY(Round first, run_trials("trying"));
+        json::object check = outcome_of(first);
+        check["expectations"] = merged_expectations(first.runs, setup_.expectations.size());
+        check["notes"] = causes_json(first.notes);
+        check["unaffected"] = unaffected(first);
+        const auto nodes = [&] {
+            return std::ranges::count_if(simulation_.mirror().objects().all<Node>(), is_up);
+        };
+        const auto nodes_before = nodes();
+        check["coverage"] = {{"workloads", first.runs[0].at("health").as_array().size()},
+                             {"nodes", nodes_before},
+                             {"nodesTried", critical_.size()},
+                             {"zonesTried", zones_tried_}};
+        weaknesses_ = first.weaknesses;
+        std::optional<Round> cured;
         for (int round = 0; round < kCureRounds && !options_.skips_cures; ++round) {
-            const json::array steps = take_new_cures(latest, round > 0);
+            const json::array steps = take_new_cures(cured ? *cured : first, round > 0);
             if (steps.empty()) break;
             progress_(0, "applying cures");
             TRY(const auto cures,
                 read_scenario(Field::of({{"duration", "1h"}, {"steps", steps}}, "cures")));
-            simulation_.change(cures.steps);
-            TRY(const json::array again, run_trials("verifying cures"));
-            latest = findings_of(again, simulation_.mirror());
-            cured_caveats = merged_caveats(again);
-            check["cured"] = {{"verdict", worst_verdict(again)},
-                              {"answer", answer_for(again, latest)},
-                              {"leftOut", cured_caveats}};
+            TRY_VOID(simulation_.change(cures.steps));
+            TRY(cured, run_trials("verifying cures"));
+            (check["cured"] = outcome_of(*cured)).as_object()["nodesAdded"] =
+                nodes() - nodes_before;
         }
-        check["causes"] = groups(latest, cured_caveats);
+        check["causes"] = causes(cured ? *cured : first);
         check["changes"] = std::move(applied_);
-        check["leftOut"] = merged_caveats(runs);
-        return json::object{{"check", std::move(check)}, {"runs", std::move(runs)}};
+        return json::object{{"check", std::move(check)}, {"runs", std::move(first.runs)}};
     }
 
   private:
-    // By the workloads that serve from one node only.
-    std::map<std::string, std::string> sole_nodes() {
-        std::map<std::string, std::string> out;
+    json::object outcome_of(const Round& round) const {
+        return {{"verdict", verdict_name(worst_verdict(round.runs))},
+                {"answer", answer_for(round, !setup_.baseline.findings.empty())},
+                {"leftOut", merged_caveats(round.runs)}};
+    }
+
+    // The Services whose workloads have neither a finding nor a note, the most important first.
+    json::array unaffected(const Round& round) const {
+        std::set<std::string> hit;
+        for (const Weakness& weakness : round.weaknesses)
+            hit.insert(weakness.worst.workload);
+        for (const Finding& note : round.notes)
+            hit.insert(note.workload);
+        const auto serves = [&](const PodPtr& pod) { return is_serving(*pod, objects_); };
+        std::set<std::pair<Effect, std::string>> ranked;
+        for (const PodGroup& group : groups_.all)
+            if (group.effect != Effect::kOther && setup_.objectives.covers(group.name) &&
+                std::ranges::any_of(group.pods, serves) &&
+                std::ranges::none_of(group.workloads,
+                                     [&](const auto& id) { return hit.contains(id); }))
+                ranked.emplace(group.effect, ObjectId::parse(group.name).key);
+        json::array out;
+        for (const auto& [effect, name] : ranked)
+            out.emplace_back(name);
+        return out;
+    }
+
+    // For each node, the number of groups and workloads that lose the most pods with it, and then
+    // are below their floor.
+    std::map<std::string, int> count_dependents() const {
+        std::map<std::string, int> out;
+        const auto add = [&](const std::string& id, const std::vector<PodPtr>& pods, int floor) {
+            std::map<std::string, int> hosts;
+            int serving = 0;
+            for (const PodPtr& pod : pods)
+                if (is_serving(*pod, objects_)) ++serving, ++hosts[pod->spec().nodename()];
+            if (serving == 0 || !setup_.objectives.covers(id)) return;
+            const auto most =
+                std::ranges::max_element(hosts, {}, [](const auto& e) { return e.second; });
+            if (serving - most->second < floor) ++out[most->first];
+        };
+        for (const PodGroup& group : groups_.all)
+            add(group.name, group.pods, group.floor);
         for (const auto& [id, workload] : simulation_.health().workloads()) {
-            std::set<std::string> hosts;
+            std::vector<PodPtr> pods;
+            pods.reserve(workload.serving.size());
             for (const std::string& key : workload.serving)
-                hosts.insert(simulation_.mirror().objects().get<Pod>(key)->spec().nodename());
-            if (hosts.size() == 1) out[id] = *hosts.begin();
+                pods.push_back(objects_.get<Pod>(key));
+            add(id, pods, 1);
         }
         return out;
     }
 
-    // Adds those that the most workloads depend on entirely, those whose pods request the most of
-    // each resource in each class, and one control-plane node.
+    // Adds those with the most dependents, all with a dependent that no zone's trial fails, those
+    // whose pods request the most of each resource in each class, and one control-plane node.
     void add_critical_nodes() {
         const Mirror& mirror = simulation_.mirror();
-        std::map<std::string, int> dependents;
-        for (const auto& [id, node] : sole_nodes())
-            ++dependents[node];
+        auto dependents = count_dependents();
+        for (const auto& [node, count] : dependents)
+            if (zones_tried_ == 0 || zone_of(*mirror.node(node)).empty()) critical_.insert(node);
         std::vector<std::string> nodes;
         // By class and resource, then by node.
         std::map<std::string, std::map<std::string, api::Quantity>> requested;
@@ -217,6 +303,11 @@ class Check {
     json::array plan_trials() {
         const Mirror& mirror = simulation_.mirror();
         json::array out;
+        json::array expected;
+        for (const Expectation& stated : setup_.expectations)
+            expected.emplace_back(stated.text);
+        if (std::ranges::count(setup_.expectations, "affectedWorkloads", &Expectation::metric) == 0)
+            expected.emplace_back("workloads-survive");
         const auto add = [&](const std::string& name, const char* verb, json::object action,
                              const std::vector<NodePtr>& nodes, int seconds_each) {
             json::array names;
@@ -230,20 +321,23 @@ class Check {
             out.push_back({{"name", name},
                            {"duration", fmt::format("{}m", 20 + seconds / 60)},
                            {"steps", json::array(1, {{"at", "1m"}, {verb, action}})},
-                           {"expect", json::array{"workloads-survive", "steps-finish"}}});
+                           {"expect", expected}});
         };
-        const Objects& objects = mirror.objects();
-        for (const auto& [pool, nodes] : nodes_by(pool_of, objects)) {
+        for (const auto& [pool, nodes] : nodes_by(pool_of, objects_)) {
             const bool replaces = options_.upgrade == "auto" ? is_in_managed_pool(*nodes[0])
                                                              : options_.upgrade == "replace" &&
                                                                    !is_control_plane(*nodes[0]);
             json::object drain{{"skipAfter", "15m"}, {"then", replaces ? "replace" : "restore"}};
-            if (!replaces) drain["downtime"] = "2m";
+            // A reboot, or the boot of the next new node.
+            drain["downtime"] = "2m";
+            if (replaces && autoscaling_.protecting.contains(pool))
+                drain["protect"] = kDoNotDisrupt;
             add("pool " + pool + (replaces ? " is replaced" : " is upgraded"), "drain", drain,
                 nodes, 30);
         }
-        auto zones = nodes_by(zone_of, objects);
+        auto zones = nodes_by(zone_of, objects_);
         zones.erase("");
+        zones_tried_ = zones.size() < 2 ? 0 : zones.size();
         if (zones.size() < 2)
             simulation_.caveats().note("No zone failure is tried, since the cluster has",
                                        zones.empty() ? "no zone labels" : "only one zone");
@@ -256,91 +350,142 @@ class Check {
         return out;
     }
 
-    base::Result<json::array> run_trials(const char* activity) {
+    base::Result<Round> run_trials(const char* activity) {
+        TRY(groups_, simulation_.pod_groups());
         const json::array trials = plan_trials();
         if (trials.empty()) return base::invalid_argument("the cluster has no ready node");
         const auto run_one = [&](std::size_t i) -> base::Result<json::object> {
             TRY(Scenario scenario,
                 read_scenario(Field::of(trials[i], text_at(trials[i], "/name"))));
-            scenario.runs_until_steady = true;
+            scenario.is_trial = true;
             TRY(auto run, simulation_.run(scenario, [](double, const std::string&) {}));
             auto& repeatable = (run["scenario"] = trials[i]);
             repeatable.at("duration") = duration_text(run.at("seconds").as_double());
             return run;
         };
-        return run_forked(trials.size(), run_one, [&](std::size_t done) {
+        const auto on_done = [&](std::size_t done) {
             progress_(static_cast<double>(done) / static_cast<double>(trials.size()),
                       fmt::format("{}: {} of {} trials done", activity, done, trials.size()));
-        });
+        };
+        TRY(json::array runs, run_forked(trials.size(), run_one, on_done));
+        Round out(std::move(runs));
+        for (Weakness& weakness : out.weaknesses)
+            weakness.cure = cure_for(weakness.worst, {simulation_.mirror(), dump_, groups_.all,
+                                                      out.nodes_needed, autoscaling_});
+        return out;
     }
 
     // The steps that have not been tried. Only more nodes can help a second time.
-    json::array take_new_cures(const Findings& latest, bool are_follow_ups) {
+    json::array take_new_cures(const Round& latest, bool are_follow_ups) {
         json::array out;
-        for (const auto& [key, finding] : latest) {
-            if (!tried_.insert(key).second && key.first != Cause::kNoRoom) continue;
-            if (are_follow_ups) findings_.emplace_back(key, finding).second.is_follow_up = true;
+        for (const Weakness& weakness : latest.weaknesses) {
+            const Finding& finding = weakness.worst;
+            if (!tried_.emplace(finding.cause, finding.workload).second &&
+                finding.cause != Cause::kNoRoom)
+                continue;
+            if (are_follow_ups) weaknesses_.emplace_back(weakness).is_follow_up = true;
             // A cure may have the same step twice, but two cures share theirs.
             const auto earlier = std::ssize(out);
-            for (const auto& step : finding.cure.steps)
+            for (const auto& step : weakness.cure.steps)
                 if (std::count(out.begin(), out.begin() + earlier, step) == 0) out.push_back(step);
         }
         applied_.insert(applied_.end(), out.begin(), out.end());
         return out;
     }
 
-    // A cure is verified if its workload has no finding in `last`, has finished its rollout, and
-    // depends neither on a node that no trial has failed nor on an assumption about it.
-    json::array groups(const Findings& last, const json::array& caveats) {
-        std::set<std::string> unresolved;
-        for (const auto& [key, finding] : last)
-            unresolved.insert(key.second);
-        for (const auto& [id, node] : sole_nodes())
-            unresolved.insert(id);
-        std::ranges::stable_sort(findings_, std::greater(),
-                                 [](const auto& entry) { return severity(entry.second.worst); });
-        std::map<std::tuple<bool, Cause, std::string, std::string>, json::object> grouped;
-        for (auto& [key, finding] : findings_) {
-            const char* outcome =
-                finding.cure.steps.empty() || options_.skips_cures ? "not simulated"
-                : unresolved.contains(key.second) || simulation_.health().is_rolling(key.second)
-                    ? "not enough"
-                : is_doubted(key.second, caveats) ? "inconclusive"
-                                                  : "verified";
-            auto& group = grouped[{finding.is_follow_up, key.first, finding.cure.text, outcome}];
-            if (group.empty())
-                group = {{"cause", finding.cause},           {"title", finding.title},
-                         {"cure", finding.cure.text},        {"outcome", outcome},
-                         {"followUp", finding.is_follow_up}, {"workloads", json::array()}};
-            finding.worst["trials"] = finding.trials;
-            group["workloads"].as_array().push_back(finding.worst);
-        }
+    // A cure is verified if no finding is left in `last` that it should have removed, and its
+    // workload has finished its rollout and depends on no assumption.
+    const char* cure_outcome(const Weakness& weakness, const Round& last,
+                             const json::array& caveats) const {
+        const std::string& id = weakness.worst.workload;
+        if (!weakness.cure.is_safe) return "no safe cure";
+        if (weakness.cure.steps.empty() || options_.skips_cures) return "not simulated";
+        const auto remains = [&](const Weakness& other) {
+            return other.worst.workload == id &&
+                   (weakness.worst.cause != Cause::kNoRoom || other.worst.cause == Cause::kNoRoom);
+        };
+        if (std::ranges::any_of(last.weaknesses, remains) || simulation_.health().is_rolling(id))
+            return "not enough";
+        return is_doubted(id, caveats) ? "inconclusive" : "verified";
+    }
+
+    // Those with the same cause, level and cure form one element. The most serious is first.
+    json::array causes(const Round& last) {
+        const json::array caveats = merged_caveats(last.runs);
+        std::ranges::stable_sort(weaknesses_, {}, [](const Weakness& one) {
+            return std::pair(one.is_follow_up, one.worst.rank());
+        });
+        std::map<std::tuple<bool, Level, Cause, std::string, std::string>, std::size_t> indexes;
         json::array out;
-        for (auto& [key, group] : grouped)
-            out.push_back(std::move(group));
+        for (const Weakness& one : weaknesses_) {
+            const char* outcome = cure_outcome(one, last, caveats);
+            const auto [it, is_new] = indexes.try_emplace(
+                {one.is_follow_up, one.worst.level, one.worst.cause, one.cure.text, outcome},
+                out.size());
+            if (is_new)
+                out.emplace_back(cause_json(one.worst.cause))
+                    .as_object()
+                    .insert({{"cure", one.cure.text},
+                             {"outcome", outcome},
+                             {"followUp", one.is_follow_up}});
+            json::object row = one.worst.to_json();
+            row.insert({{"trials", one.trials},
+                        {"managedBy", one.cure.manager},
+                        {"commands", one.cure.commands()}});
+            out[it->second].at("workloads").as_array().push_back(std::move(row));
+        }
         return out;
     }
 
+    const Scenario& setup_;
+    const Dump& dump_;
+    const Autoscaling& autoscaling_;
     Simulation simulation_;
+    const Objects& objects_ = simulation_.mirror().objects();
     const CheckOptions& options_;
     const Progress& progress_;
-    std::vector<std::pair<FindingKey, Finding>> findings_;  // of all rounds
-    std::set<FindingKey> tried_;
+    PodGroups groups_;                  // of the latest round
+    std::vector<Weakness> weaknesses_;  // of all rounds
+    std::set<std::pair<Cause, std::string>> tried_;
     std::set<std::string> critical_;  // nodes, of all rounds
+    std::size_t zones_tried_ = 0;
     json::array applied_;
 };
 
 }  // namespace
 
-base::Result<json::object> run_check(const Scenario& setup, const Dump& dump,
-                                     const CheckOptions& options, const Progress& progress) {
-    // Pools only grow, so that the nodes that a trial names still exist when it begins.
-    Scenario growing = setup;
-    for (NodePool& pool : growing.nodes) {
-        if (!pool.adopts) pool.count = pool.count.value_or(pool.min);
-        pool.min = pool.max.value_or(0);
+base::Result<json::object> run_check(Scenario setup, Input input, const CheckOptions& options,
+                                     const Progress& progress) {
+    const bool needs_cluster =
+        setup.nodes.empty() && std::ranges::none_of(input.objects, [](const InputObject& one) {
+            return one.kind() == "Node" || (one.kind() == "Pod" && !one.uid().empty());
+        });
+    if (needs_cluster) TRY_VOID(add_default_cluster(&setup, &input));
+    TRY(Dump dump, prepare_dump(std::move(input), setup));
+    dump.lacks_nodes = dump.lacks_nodes || needs_cluster;
+    const auto autoscaling = Autoscaling::of(dump);
+    json::array premises;
+    if (needs_cluster)
+        premises.emplace_back(
+            "The input has no nodes, so it runs on the default cluster: 6 nodes of 32 CPUs and "
+            "256Gi in 3 zones, with zonal volumes.");
+    if (std::ranges::none_of(setup.nodes, &NodePool::adopts)) {
+        setup.pools_of_unknown_size = autoscaling.unknown;
+        for (const NodePool& pool : autoscaling.pools) {
+            if (std::ranges::count(setup.nodes, pool.name, &NodePool::name) > 0) continue;
+            setup.nodes.push_back(pool);
+            premises.emplace_back(
+                fmt::format("Pool {} can grow to {} nodes.", pool.name, *pool.max));
+        }
     }
-    return Check(growing, dump, options, progress).run();
+    // Pools only grow, so that the nodes that a trial names still exist when it begins.
+    for (NodePool& pool : setup.nodes) {
+        if (!pool.adopts) pool.count = pool.count.value_or(pool.min);
+        if (pool.max) pool.min = SIZE_MAX;
+    }
+    TRY(auto report, Check(setup, dump, autoscaling, options, progress).run());
+    report.at("check").as_object()["premises"] = std::move(premises);
+    return report;
 }
 
 }  // namespace simulate

@@ -8,7 +8,7 @@
 namespace simulate {
 
 // Returns "check" and "runs" of the report. It forks.
-base::Result<json::object> run_check(const Scenario& setup, const Dump& dump,
-                                     const CheckOptions& options, const Progress& progress);
+base::Result<json::object> run_check(Scenario setup, Input input, const CheckOptions& options,
+                                     const Progress& progress);
 
 }  // namespace simulate

@@ -34,6 +34,14 @@ base::Result<Scenario> with_flags(Scenario out, const Command& command) {
         if (!doubt) return doubt.error().with_context("--assume");
         out.assumed.insert(*doubt);
     }
+    out.objectives.namespaces = command.check.namespaces;
+    TRY(out.objectives.tolerated_downtime,
+        parse_scenario_time("--max-downtime", command.check.max_downtime));
+    if (command.mode == Command::Mode::kCheck && !command.baseline.empty()) {
+        auto baseline = Baseline::read(command.baseline);
+        if (!baseline) return baseline.error().with_context("--baseline");
+        out.baseline = std::move(*baseline);
+    }
     return out;
 }
 
@@ -51,6 +59,9 @@ base::Result<Input> read_cluster(const Scenario& scenario, const Command& comman
     if (!command.kubeconfig.empty())
         TRY_VOID(read_live({command.kubeconfig, command.context}, show_progress, &out));
     for (const auto& path : scenario.cluster) {
+        if (command.output == "markdown" && path.ends_with(".md"))
+            return base::invalid_argument("--markdown takes no file; redirect the output to " +
+                                          path);
         show_progress(0, "reading " + path);
         TRY_VOID(read_path(path, &out));
     }
@@ -76,9 +87,11 @@ base::Status check_report_path(const std::filesystem::path& path) {
 }
 
 base::Result<json::object> run_scenarios(const Command& command) {
+    const bool is_check = command.mode == Command::Mode::kCheck;
     std::vector<Scenario> scenarios;
     for (const auto& file : command.scenarios) {
-        TRY(scenarios.emplace_back(), read_scenario(file));
+        TRY(scenarios.emplace_back(),
+            read_scenario(file, is_check ? ScenarioUse::kSettings : ScenarioUse::kRun));
     }
     if (scenarios.empty()) scenarios.push_back({.name = "check"});
     for (Scenario& scenario : scenarios) {
@@ -91,9 +104,8 @@ base::Result<json::object> run_scenarios(const Command& command) {
         TRY(Input input, kept ? std::move(*kept) : read_cluster(scenario, command));
         if (&scenario != &scenarios.back() && scenario.cluster == scenarios.back().cluster)
             kept = input;
+        if (is_check) return run_check(scenario, std::move(input), command.check, show_progress);
         TRY(const Dump dump, prepare_dump(std::move(input), scenario));
-        if (command.mode == Command::Mode::kCheck)
-            return run_check(scenario, dump, command.check, show_progress);
         if (command.mode == Command::Mode::kSize)
             return run_size(scenario, dump, command.seeds, show_progress);
         TRY(runs.emplace_back(nullptr), run_scenario(scenario, dump, show_progress));
@@ -101,8 +113,7 @@ base::Result<json::object> run_scenarios(const Command& command) {
     return json::object{{"runs", std::move(runs)}};
 }
 
-// Returns the verdict.
-base::Result<std::string> run_and_report(const Command& command) {
+base::Result<Verdict> run_and_report(const Command& command) {
     const bool is_check = command.mode == Command::Mode::kCheck;
     if (command.scenarios.empty() && !is_check)
         return base::invalid_argument(
@@ -111,7 +122,7 @@ base::Result<std::string> run_and_report(const Command& command) {
         return base::invalid_argument("check needs a dump, - for standard input, or --kubeconfig");
     if (!command.html.empty()) TRY_VOID(check_report_path(command.html));
     json::array baseline;
-    if (!command.baseline.empty()) {
+    if (!command.baseline.empty() && !is_check) {
         TRY(baseline, read_runs(command.baseline));
     }
     if (baseline.size() + command.scenarios.size() > (command.mode == Command::Mode::kRun ? 2 : 1))
@@ -121,11 +132,12 @@ base::Result<std::string> run_and_report(const Command& command) {
     if (::isatty(STDERR_FILENO) == 1) fmt::print(stderr, "\r\x1b[K");
     TRY_VOID(report);
     json::array& runs = report->at("runs").as_array();
-    std::string verdict = worst_verdict(runs);
+    const Verdict verdict = worst_verdict(runs);
     runs.insert(runs.begin(), baseline.begin(), baseline.end());
-    const std::string text = command.output == "json"       ? json_report(*report)
-                             : command.output == "markdown" ? markdown_report(*report)
-                                                            : text_report(*report);
+    const std::string text = command.output == "json" ? json_report(*report)
+                             : command.output == "markdown"
+                                 ? markdown_report(*report, command.check.shows_all)
+                                 : text_report(*report, command.check.shows_all);
     TRY_VOID(base::write_all(STDOUT_FILENO, text, "stdout"));
     if (!command.html.empty())
         TRY_VOID(base::write_file_atomic(command.html, html_report(*report)));
@@ -137,7 +149,10 @@ base::Result<std::string> run_and_report(const Command& command) {
 int run_command(const Command& command) {
     base::set_log_level(command.verbose ? base::LogLevel::kInfo : base::LogLevel::kOff);
     const auto verdict = run_and_report(command);
-    if (verdict) return *verdict == kPass ? 0 : *verdict == kFail ? kExpectationFailed : kNoVerdict;
+    if (verdict)
+        return *verdict == Verdict::kPass   ? 0
+               : *verdict == Verdict::kFail ? kExpectationFailed
+                                            : kNoVerdict;
     // An unquoted password that begins with "*" is a YAML alias, which the error would name.
     std::string why = verdict.error().message;
     RE2::Replace(&why, "anchor '.*'", "anchor");

@@ -13,9 +13,12 @@ inline constexpr int kBadInput = 2;
 inline constexpr int kNoVerdict = 3;
 
 struct CheckOptions {
-    std::size_t nodes = 5;         // how many single nodes fail
+    std::size_t nodes = 5;         // how many single nodes fail at least
     std::string upgrade = "auto";  // "replace", "in-place", or "auto": by the pool's provider
     bool skips_cures = false;
+    std::vector<std::string> namespaces;
+    std::string max_downtime = "0s";
+    bool shows_all = false;
 };
 
 struct Command {

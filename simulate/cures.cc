@@ -1,13 +1,16 @@
 #include "simulate/cures.h"
 
 #include <fmt/ranges.h>
+#include <re2/re2.h>
 
 #include <algorithm>
+#include <boost/algorithm/string/replace.hpp>
 
 #include "api/codec/json.h"
 #include "api/volume_binding.h"
 #include "controllers/pod_util.h"
 #include "simulate/model/nodes.h"
+#include "simulate/model/traits.h"
 #include "simulate/report/report.h"
 
 namespace simulate {
@@ -15,6 +18,15 @@ namespace {
 
 constexpr const char* kShareVolume =
     "Keep its data on storage that replicas on several nodes can share.";
+
+Cure unsafe(std::string text) {
+    return {.text = std::move(text), .is_safe = false};
+}
+
+std::string shell_quoted(const std::string& text) {
+    if (RE2::FullMatch(text, R"([\w./-]+)")) return text;
+    return "'" + boost::replace_all_copy(text, "'", R"('\'')") + "'";
+}
 
 // {"a": {"b": value}} for the keys a and b.
 json::value nested(std::initializer_list<const char*> keys, json::value value) {
@@ -42,24 +54,23 @@ json::object nodes_like(const Node& model, const std::string& zone, std::size_t 
     return out;
 }
 
-Cure add_room(const json::array& runs, const Objects& objects) {
-    std::map<std::string, std::map<std::string, std::size_t>> needed;  // by pool and zone
-    for (const auto& run : runs)
-        for (const auto& row : rows_of(run, "nodesNeeded")) {
-            auto& most = needed[text_at(row, "/pool")][text_at(row, "/zone")];
-            most = std::max(most, row.at("count").to_number<std::size_t>());
-        }
+Cure add_room(const CureContext& context) {
+    NodesNeeded needed = context.nodes_needed;
     Cure out;
     std::vector<std::string> parts;
-    for (const auto& [pool, nodes] : nodes_by(pool_of, objects)) {
+    for (const auto& [pool, nodes] : nodes_by(pool_of, context.mirror.objects())) {
         double total = 0;
         for (const NodePtr& node : nodes)
             if (const auto count =
-                    is_up(node) ? std::exchange(needed[pool][zone_of(*node)], 0) : 0) {
+                    is_up(node) ? std::exchange(needed[{pool, zone_of(*node)}], 0) : 0) {
                 out.steps.push_back(nested({"addNodes"}, nodes_like(*node, zone_of(*node), count)));
                 total += static_cast<double>(count);
             }
-        if (total > 0) parts.push_back(counted(total, "node") + " to pool " + pool);
+        const bool has_limit =
+            std::ranges::count(context.autoscaling.pools, pool, &NodePool::name) > 0;
+        if (total > 0)
+            parts.push_back(counted(total, "node") +
+                            (has_limit ? " to the limit of pool " : " to pool ") + pool);
     }
     out.text = parts.empty() ? "Add nodes." : fmt::format("Add {}.", fmt::join(parts, ", and "));
     return out;
@@ -108,30 +119,105 @@ Cure make_schedulable(const std::string& workload, const Mirror& mirror) {
 // The cures of one workload. Only a Deployment or a StatefulSet can be changed.
 class WorkloadCures {
   public:
-    WorkloadCures(const std::string& id, const Mirror& mirror) : objects_(mirror.objects()) {
+    WorkloadCures(const std::string& id, const CureContext& context)
+        : id_(id), dump_(context.dump), objects_(context.mirror.objects()) {
         const auto [kind, key] = ObjectId::parse(id);
         if (kind == "Deployment") read(objects_.get<api::apps::Deployment>(key));
         if (kind == "StatefulSet") read(objects_.get<api::apps::StatefulSet>(key));
-        for (const auto& [name, pod] : mirror.pods_of(id)) {
+        int pods = 0;
+        for (const auto& [name, pod] : context.mirror.pods_of(id)) {
             if (!controllers::is_active(*pod)) continue;
+            ++pods;
+            pod_ = pod;
             is_healthy_ = is_healthy_ && controllers::is_ready(*pod);
             if (auto pdbs = pdbs_of(*pod, objects_); pdbs.size() > pdbs_.size()) pdbs_ = pdbs;
             for (const auto& volume : pod->spec().volumes())
                 has_volumes_ = has_volumes_ || volume.volumesource().has_persistentvolumeclaim();
+        }
+        if (owner_ == nullptr) replicas_ = pods;
+        for (const PodGroup& group : context.groups) {
+            if (!group.workloads.contains(id)) continue;
+            has_clients_ = has_clients_ || group.effect != Effect::kOther;
+            domains_ = group.domains;
+            if (group.workloads.size() == 1 && group.basis != PodGroup::Basis::kDrainPace)
+                floor_ = std::max(floor_, group.floor);
         }
         auto zones = nodes_by(zone_of, objects_);
         zones.erase("");
         has_zones_ = zones.size() > 1;
     }
 
-    Cure add_replica() const {
+    // Names what manages the workload, and withholds the steps that an operator would revert.
+    Cure for_its_manager(Cure cure) const {
+        auto objects = std::vector{find_workload(id_, objects_), api::ObjectPtr(pod_)};
+        if (!pdbs_.empty() && !cure.steps.empty() &&
+            text_at(cure.steps[0], "/patch/kind") == "PodDisruptionBudget")
+            objects.push_back(pdbs_[0]);
+        for (const auto& object : objects) {
+            if (object == nullptr) continue;
+            if (const auto release = api::annotation(*object, "meta.helm.sh/release-name");
+                !release.empty())
+                cure.manager = fmt::format("Helm release {}", release);
+            const auto owner = dump_.managers.find(id_of(*object));
+            const auto label = api::label(*object, "app.kubernetes.io/managed-by");
+            const std::string manager = is_of_platform(*object)         ? "the platform"
+                                        : owner != dump_.managers.end() ? owner->second
+                                        : label.ends_with("operator")   ? std::string(label)
+                                                                        : "";
+            if (manager.empty()) continue;
+            if (cure.is_safe)
+                cure =
+                    unsafe("A patch would be reverted, so configure what manages it. " + cure.text);
+            cure.manager = manager;
+            break;
+        }
+        return cure;
+    }
+
+    // Spreads it, with enough replicas to keep its floor without one zone or node.
+    Cure add_redundancy() const {
+        if (id_.starts_with("DaemonSet ")) return {"Let it run on more nodes, in different zones."};
+        if (shares_volume_) return unsafe(kShareVolume);
+        const int wanted = floor_ + (floor_ + domains_ - 2) / (domains_ - 1);
+        if (const auto data = local_data(*pod_); !data.empty())
+            return unsafe(fmt::format(
+                "Its data is in {}, which a new pod would lack. Move it to a PVC, or replicate it.",
+                data));
+        if (is_recreated_)
+            return unsafe(
+                "Its strategy is Recreate: its pods may not overlap, and a rollout stops them "
+                "all.");
+        if (replicas_ >= wanted)
+            return has_volumes_ || stateful_program(*pod_).empty()
+                       ? spread()
+                       : unsafe(
+                             "It has no PVC, so the rollout that spreads it would lose its state.");
+        if (has_volumes_ || id_.starts_with("StatefulSet ") || !stateful_program(*pod_).empty())
+            return unsafe(
+                "Another replica would not share its state. Set up the application's own "
+                "replication.");
+        if (replicas_ == 1 && !has_clients_)
+            return unsafe(
+                "It has no Service, so a second replica may repeat its work. Add one only with "
+                "leader election.");
+        return scale_to(wanted);
+    }
+
+    Cure move_members() const {
+        const bool can_move = !has_volumes_ && replicas_ > 2;
+        if (replicas_ == 1 || can_move) return add_redundancy();
+        return unsafe(
+            fmt::format("Spread its members evenly over three or more {}s, with the application's "
+                        "own procedure. "
+                        "If it needs fewer, state its minAvailable.",
+                        has_zones_ ? "zone" : "node"));
+    }
+
+    Cure scale_to(int replicas) const {
         Cure out = spread();
-        if (shares_volume_) return out;
-        out.text = fmt::format("Run {} replica {}{}{}.", replicas_ > 1 ? "one more" : "a second",
-                               has_zones_ ? "in another zone" : "on another node",
-                               has_volumes_ ? " with a copy of the data" : "", and_pdb());
+        out.text = fmt::format("If it keeps no state, run {} replicas across {}s{}.", replicas,
+                               has_zones_ ? "zone" : "node", and_pdb());
         if (owner_ == nullptr) return out;
-        const int replicas = replicas_ + 1;
         if (const HpaPtr hpa = hpa_of(id_of(*owner_), objects_)) {
             const int most = std::max(replicas, hpa->spec().maxreplicas());
             out.text +=
@@ -145,7 +231,6 @@ class WorkloadCures {
     }
 
     Cure spread() const {
-        if (shares_volume_) return {kShareVolume};
         Cure out{fmt::format("Add a topologySpreadConstraint for {}s{}.",
                              has_zones_ ? "zone" : "node", and_pdb())};
         if (owner_ == nullptr) return out;
@@ -164,6 +249,11 @@ class WorkloadCures {
             *owner_,
             nested({"template", "spec", "topologySpreadConstraints"}, json::array(1, rule))));
         return out;
+    }
+
+    // A PDB that allows one disruption must leave it above its floor.
+    Cure pace_drains() const {
+        return replicas_ > floor_ ? allow_one_disruption() : add_redundancy();
     }
 
     Cure allow_one_disruption() const {
@@ -186,9 +276,7 @@ class WorkloadCures {
     Cure unblock() const {
         if (pdbs_.empty()) return {"Allow the eviction of its pods."};
         const auto& spec = pdbs_[0]->spec();
-        if (pdbs_.size() > 1)
-            return {"Keep only one of the PDBs that select its pods.",
-                    only_if(true, step_on("delete", *pdbs_.back(), {}))};
+        if (pdbs_.size() > 1) return {"Let only one PDB select its pods."};
         if (const auto& status = pdbs_[0]->status();
             status.currenthealthy() > 0 && status.currenthealthy() < status.expectedpods())
             return {"Repair the unready pods that use up its PDB's budget."};
@@ -196,10 +284,20 @@ class WorkloadCures {
             return {"Set its PDB to unhealthyPodEvictionPolicy: AlwaysAllow.",
                     only_if(true, patch_spec(*pdbs_[0], nested({"unhealthyPodEvictionPolicy"},
                                                                "AlwaysAllow")))};
-        if (replicas_ == 1 && spec.has_minavailable() &&
-            api::scaled_value(spec.minavailable(), 2, true).value_or(2) < 2)
-            return add_replica();
-        return allow_one_disruption();
+        if (spec.has_maxunavailable() &&
+            api::scaled_value(spec.maxunavailable(), replicas_, true).value_or(0) > 0)
+            return {"Its PDB allows a disruption. See in the trial why other pods use that up."};
+        if (replicas_ > floor_ && local_data(*pod_).empty()) return allow_one_disruption();
+        // Relaxing the PDB alone would turn the blocked drain into an outage.
+        Cure out = add_redundancy();
+        if (!out.steps.empty() &&
+            (!spec.has_minavailable() ||
+             api::scaled_value(spec.minavailable(), floor_ + 1, true).value_or(0) > floor_)) {
+            const Cure relax = allow_one_disruption();
+            out.text += " " + relax.text;
+            out.steps.insert(out.steps.end(), relax.steps.begin(), relax.steps.end());
+        }
+        return out;
     }
 
   private:
@@ -207,6 +305,8 @@ class WorkloadCures {
     void read(const api::Ptr<Owner>& owner) {
         if (owner == nullptr) return;
         owner_ = owner;
+        if constexpr (std::is_same_v<Owner, api::apps::Deployment>)
+            is_recreated_ = owner->spec().strategy().type() == "Recreate";
         replicas_ = owner->spec().replicas();
         selector_ = api::to_value(owner->spec().selector());
         for (const auto& volume : owner->spec().template_().spec().volumes())
@@ -222,12 +322,19 @@ class WorkloadCures {
     }
     const char* and_pdb() const { return pdbs_.empty() ? ", and add a PDB" : ""; }
 
+    const std::string& id_;
+    const Dump& dump_;
     const Objects& objects_;
+    PodPtr pod_ = std::make_shared<Pod>();
     api::ObjectPtr owner_;
     int replicas_ = 1;
+    int floor_ = 1;
+    int domains_ = 2;
     json::value selector_;
     std::vector<api::Ptr<Pdb>> pdbs_;
     bool is_healthy_ = true;
+    bool is_recreated_ = false;
+    bool has_clients_ = false;
     bool has_volumes_ = false;
     bool shares_volume_ = false;  // all its pods mount a PVC that attaches to one node
     bool has_zones_ = false;
@@ -235,38 +342,69 @@ class WorkloadCures {
 
 }  // namespace
 
-Cure cure_for(Cause cause, const std::string& workload, const json::array& runs,
-              const Mirror& mirror) {
-    const WorkloadCures cures(workload, mirror);
-    switch (cause) {
+json::array Cure::commands() const {
+    json::array out;
+    for (const auto& step : steps) {
+        const auto& [verb, fields] = *step.as_object().begin();
+        if (verb == "apply")
+            out.emplace_back(
+                fmt::format("echo {} | kubectl apply -f -", shell_quoted(api::json_text(fields))));
+        if (verb != "patch" && verb != "scale") continue;
+        const auto patch = verb == "patch" ? fields.at("with")
+                                           : nested({"spec", "replicas"}, fields.at("replicas"));
+        out.emplace_back(
+            fmt::format("kubectl -n {} patch {} -p {}", shell_quoted(text_at(fields, "/namespace")),
+                        shell_quoted(text_at(fields, "/kind") + "/" + text_at(fields, "/name")),
+                        shell_quoted(api::json_text(patch))));
+    }
+    return out;
+}
+
+Cure cure_for(const Finding& finding, const CureContext& context) {
+    const WorkloadCures cures(finding.workload, context);
+    switch (finding.cause) {
         case Cause::kControlPlane:
-            return add_control_plane_nodes(mirror);
+            return add_control_plane_nodes(context.mirror);
         case Cause::kNoRoom:
-            return add_room(runs, mirror.objects());
+            return add_room(context);
+        case Cause::kQuorum:
         case Cause::kLocalVolume:
         case Cause::kZonalVolume:
+            return cures.for_its_manager(cures.move_members());
         case Cause::kOneReplica:
-            return cures.add_replica();
         case Cause::kOneZone:
         case Cause::kOneNode:
-            return cures.spread();
+        case Cause::kBelowFloor:
+            return cures.for_its_manager(cures.add_redundancy());
         case Cause::kNoPdb:
-            return cures.allow_one_disruption();
+            return cures.for_its_manager(cures.pace_drains());
         case Cause::kPdbBlocks:
-            return cures.unblock();
+            return cures.for_its_manager(cures.unblock());
         case Cause::kVolumeInUse:
-            return {kShareVolume};
+            return unsafe(kShareVolume);
+        case Cause::kOnePod:
+            return unsafe("It needs a failover that moves its clients to another replica.");
+        case Cause::kWebhook:
+            return {
+                "Keep a pod of the webhook ready, and exclude its own namespace with a "
+                "namespaceSelector."};
+        case Cause::kProtected:
+            return unsafe(fmt::format(
+                "If it may be evicted, remove {}, or give its NodePool a terminationGracePeriod.",
+                kDoNotDisrupt));
         case Cause::kTerminating:
             return {"Check its finalizers and its preStop hook."};
         case Cause::kNoController:
             return {"Run it in a Deployment."};
         case Cause::kUnschedulable:
-            return make_schedulable(workload, mirror);
+            return make_schedulable(finding.workload, context.mirror);
         case Cause::kConstraints:
             return {"Add a node that its selectors, affinity and spread allow."};
         case Cause::kPreempted:
             return {"Raise its priority, or add nodes."};
         case Cause::kNotCreated:
+            if (!finding.detail.empty())
+                return {"Change the quota or admission rule that rejects its pods."};
             return {"Look for a quota or admission rule, or an unready pod of its StatefulSet."};
         case Cause::kOther:
             break;

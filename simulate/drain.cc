@@ -22,7 +22,9 @@ bool is_stuck(const Pod& pod) {
 }
 
 // Returns why the eviction was rejected, or "".
-base::Task<std::string> try_to_evict(World* world, api::ObjectPtr pod) {
+base::Task<std::string> try_to_evict(World* world, PodPtr pod) {
+    if (const auto passed = world->pass_webhooks(*pod, "eviction"); !passed)
+        co_return passed.error().message;
     const auto& m = api::meta_of(*pod);
     auto eviction = std::make_shared<api::policy::Eviction>();
     eviction->mutable_metadata()->set_name(m.name());
@@ -69,7 +71,12 @@ base::Task<bool> drain_node(World* world, std::string node, DrainLimits limits, 
             for (const PodPtr& pod : pods) {
                 if (is_stuck(*pod)) now.rejected.push_back(pod);
                 if (api::is_deleting(*pod)) continue;
-                CO_TRY(const std::string why, co_await try_to_evict(world, pod));
+                std::string why = "it has the annotation " + limits.protect;
+                if (api::annotation(*pod, limits.protect) == "true" && is_replica(*pod)) {
+                    now.protected_pods.insert(pod);
+                } else {
+                    CO_TRY(why, co_await try_to_evict(world, pod));
+                }
                 if (why.empty()) {
                     progressed = base::steady_now();
                     continue;

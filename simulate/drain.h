@@ -8,12 +8,14 @@ namespace simulate {
 struct DrainLimits {
     base::Millis timeout{0};   // in all; 0: none
     base::Millis patience{0};  // while no pod leaves; 0: none
+    std::string protect;       // as in DrainAction
 };
 
 // What a drain is waiting for.
 struct DrainBlock {
     std::string why;
-    std::vector<PodPtr> rejected;  // or stuck in termination
+    std::vector<PodPtr> rejected;     // or stuck in termination
+    std::set<PodPtr> protected_pods;  // among those
 };
 
 base::Task<api::ObjectPtr> set_cordon(World* world, const std::string& node, bool cordoned);

@@ -30,9 +30,11 @@ void restore(World* world, const api::ResourceInfo& stored, const api::Message& 
 
 // Other kinds cannot keep a pod from running.
 bool affects_pods(const api::ResourceInfo& resource) {
-    return resource.group == "resource.k8s.io" || resource.group == "storage.k8s.io" ||
-           resource.group == "admissionregistration.k8s.io" || resource.kind == "CronJob" ||
-           resource.kind == "ResourceQuota" || resource.kind == "LimitRange";
+    if (resource.kind == "Service" || resource.kind.ends_with("WebhookConfiguration")) return false;
+    return is_modeled(resource) || resource.group == "resource.k8s.io" ||
+           resource.group == "storage.k8s.io" || resource.group == "admissionregistration.k8s.io" ||
+           resource.kind == "CronJob" || resource.kind == "ResourceQuota" ||
+           resource.kind == "LimitRange";
 }
 
 base::Task<void> allow_creation() {
@@ -54,6 +56,15 @@ base::Task<void> load_object(World* world, InputObject object) {
                               object.kind() + " " + version);
         co_return base::Status();
     }
+    // The API server would call them.
+    if (resource->group == "admissionregistration.k8s.io" &&
+        resource->kind.ends_with("WebhookConfiguration")) {
+        const std::unique_ptr<api::Message> configuration(resource->prototype().New());
+        CO_TRY_VOID(api::from_value(object.value, configuration.get()));
+        kinds::set_defaults(*resource, configuration.get());
+        world->webhooks().set(*configuration);
+        co_return base::Status();
+    }
     apiserver::ApplyRequest request{.resource = resource,
                                     .name = text_at(object.value, "/metadata/name")};
     if (resource->namespaced) {
@@ -71,18 +82,37 @@ base::Task<void> load_object(World* world, InputObject object) {
         request.configuration = {std::move(object.value), context.manager, true};
         CO_TRY_VOID(co_await apiserver::apply_object(world->server().registry(), std::move(request),
                                                      allow_creation, context));
-    } else if (const auto decoded = decode_dumped(*resource, object.value)) {
-        restore(world, api::stored_as(*resource), **decoded);
-    } else if (affects_pods(*resource)) {
-        co_return decoded.error();
     } else {
-        world->caveats().note("Invalid objects that do not affect pods are not loaded",
-                              object.kind() + " " + object.key());
+        CO_TRY(const auto decoded, decode_dumped(*resource, object.value));
+        restore(world, api::stored_as(*resource), *decoded);
     }
     CO_TRY_VOID(co_await world->server().caches().wait_fresh());
     // Establishing it takes a write.
     if (resource->kind == "CustomResourceDefinition")
         CO_TRY_VOID(co_await base::sleep_for(base::Millis(10)));
+    co_return base::Status();
+}
+
+base::Task<void> load_objects(World* world, Input input, bool skips_invalid) {
+    world->caveats().merge(input.caveats);
+    // Manifests come after dumped objects, which would overwrite them.
+    std::multimap<std::pair<std::ptrdiff_t, bool>, InputObject*> ordered;
+    for (auto& object : input.objects)
+        ordered.emplace(std::pair(load_rank(object), object.uid().empty()), &object);
+    for (const auto& [rank, object] : ordered) {
+        const auto loaded = co_await load_object(world, *object);
+        if (loaded) continue;
+        const std::string kind = object->kind();
+        const auto* resource = find_stored_kind(world, text_at(object->value, "/apiVersion"), kind);
+        if (resource == nullptr) resource = find_stored_kind(world, "", kind);
+        if (!skips_invalid || resource == nullptr || affects_pods(*resource))
+            co_return loaded.error().with_context(object->origin);
+        const std::string id = kind + " " + object->key();
+        if (kind == "Service" || kind.ends_with("WebhookConfiguration"))
+            world->caveats().doubt(Doubt::kUnreadable, id + " is invalid");
+        else
+            world->caveats().note(kInvalidOmitted, id);
+    }
     co_return base::Status();
 }
 
@@ -135,21 +165,11 @@ base::Task<void> load_dump(World* world, const Dump* dump) {
             CO_TRY_VOID(co_await world->server().caches().wait_fresh());
         }
     }
-    co_return co_await load_input(world, dump->rest);
+    co_return co_await load_objects(world, dump->rest, true);
 }
 
 base::Task<void> load_input(World* world, Input input) {
-    world->caveats().merge(input.caveats);
-    // Manifests come after dumped objects, which would overwrite them.
-    std::multimap<std::pair<std::ptrdiff_t, bool>, InputObject*> ordered;
-    for (auto& object : input.objects)
-        ordered.emplace(std::pair(load_rank(object), object.uid().empty()), &object);
-    for (const auto& [rank, object] : ordered) {
-        const std::string origin = object->origin;
-        const auto loaded = co_await load_object(world, std::move(*object));
-        if (!loaded) co_return loaded.error().with_context(origin);
-    }
-    co_return base::Status();
+    return load_objects(world, std::move(input), false);
 }
 
 }  // namespace simulate

@@ -9,6 +9,7 @@ namespace simulate {
 // An object with a UID is restored as it is, with its status and owners. Any other goes through
 // server-side apply and admission. Missing namespaces are created. Errors name the object's origin.
 base::Task<void> load_input(World* world, Input input);
+// The same, but an invalid object that cannot keep a pod from running is skipped and listed.
 base::Task<void> load_dump(World* world, const Dump* dump);
 
 base::Task<void> ensure_namespace(World* world, std::string name);

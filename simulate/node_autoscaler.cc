@@ -95,7 +95,7 @@ base::Awaitable<void> NodeAutoscaler::run() {
         if (const auto waited = co_await world_.wait(kScanInterval); !waited) co_return;
         // The same cluster would give the same plan.
         if (planned_revision != world_.store().revision() || base::steady_now() > recheck) {
-            if (!is_cluster_healthy() || scale_up()) continue;
+            if (scale_up() || !is_cluster_healthy()) continue;
             find_unneeded();
             planned_revision = world_.store().revision();
             recheck = base::steady_now() + kRecheckTimeout;
@@ -127,6 +127,7 @@ NodeAutoscaler::Expansion NodeAutoscaler::plan_expansion(const Pool& pool) {
     const Mirror& mirror = world_.mirror();
     const std::size_t size = pool.nodes.size() + std::ranges::count(booting_, &pool, &Order::pool);
     if (size >= pool.spec->max.value_or(0)) return {};
+    if (pool.spec->needs_healthy_cluster && !is_cluster_healthy()) return {};
     std::vector<NodeGroup> groups;
     for (const Node& model : pool.templates) {
         const std::string zone = zone_of(model);

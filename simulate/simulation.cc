@@ -74,6 +74,7 @@ base::Result<Dump> prepare_dump(Input input, const Scenario& scenario) {
     complete(&out);
     if (has_nodes) return out;
     invent_nodes(&out);
+    out.lacks_nodes = !out.objects.all<Node>().empty();
     // Nothing would run, which meets most expectations.
     if (out.objects.all<Node>().empty() && !has_step<NodePool>(scenario) &&
         !has_step<ApplyAction>(scenario))
@@ -113,7 +114,7 @@ base::Status Simulation::warm_up() {
     base::VirtualTime& time = world_.time();
     if (time.system_now() > zero_)
         return base::invalid_argument("warmUp is too short to load this cluster");
-    time.run_for(zero_ - time.system_now());
+    TRY_VOID(world_.advance(zero_ - time.system_now()));
     note_drift();
     return {};
 }
@@ -161,29 +162,53 @@ bool Simulation::is_steady() {
     return base::steady_now() >= health_.last_change() + kQuietTime && changing_pods().empty();
 }
 
-void Simulation::change(const std::vector<Step>& steps) {
+base::Status Simulation::change(const std::vector<Step>& steps) {
     for (const Step& step : steps) {
-        const StepRunner runner(world_, {&step, 1}, [](const Pod&) {});
+        const StepRunner runner(world_, {&step, 1}, [](const Pod&, bool) {});
         world_.time().run_until([&] { return runner.is_done() || !runner.status(); }, kQuietTime);
         if (!runner.status()) caveats().note("These changes could not be made", step.title);
     }
     const auto deadline = base::steady_now() + kLongestSettling;
     do {
-        world_.time().run_for(kQuietTime);
+        TRY_VOID(world_.advance(kQuietTime));
     } while (!is_steady() && base::steady_now() < deadline);
+    return {};
+}
+
+base::Result<PodGroups> Simulation::pod_groups() {
+    return PodGroups::find(mirror(), dump_, world_.webhooks(), setup_.objectives);
+}
+
+bool Simulation::report_caveats(const std::vector<Finding>& findings, json::object* run) {
+    std::set<std::pair<Doubt, std::string>> under_findings;
+    for (const Finding& finding : findings)
+        if (finding.counts() && finding.doubt) {
+            under_findings.emplace(*finding.doubt, finding.workload);
+            caveats().doubt(*finding.doubt, finding.workload, finding.workload);
+        }
+    const auto counts = [&](Doubt doubt, const std::string& name, const std::string& workload) {
+        if (under_findings.contains({doubt, name})) return true;
+        return !setup_.assumed.contains(doubt) && !setup_.baseline.doubts.contains({doubt, name}) &&
+               (workload.empty() ||
+                (health_.disturbed().contains(workload) && diagnosis_->is_judged(workload)));
+    };
+    (*run)["leftOut"] = caveats().report(counts);
+    return caveats().any(counts);
 }
 
 base::Result<json::object> Simulation::run(const Scenario& scenario, const Progress& progress) {
     const auto expects = [&](const char* metric) {
         return std::ranges::count(scenario.expectations, metric, &Expectation::metric) > 0;
     };
-    if (!dump_.rest.lists_pdbs && !dump_.objects.all<Pod>().empty() &&
-        has_step<DrainAction>(scenario) && expects("unfinishedSteps"))
+    if (dump_.may_lack_pdbs() && has_step<DrainAction>(scenario) &&
+        (scenario.is_trial || expects("unfinishedSteps")))
         caveats().doubt(Doubt::kPdbs, "any drain");
     const auto zero = base::steady_now();
     recorder_.sample();
     pools_.start_counting();
-    diagnosis_.emplace(world_, health_);
+    world_.webhooks().enforce();
+    TRY(PodGroups groups, pod_groups());
+    diagnosis_.emplace(world_, health_, std::move(groups), setup_, dump_);
     const StepRunner steps(world_, scenario.steps,
                            std::bind_front(&Diagnosis::note_blocked, &*diagnosis_));
     base::Millis elapsed{0};
@@ -191,12 +216,12 @@ base::Result<json::object> Simulation::run(const Scenario& scenario, const Progr
     const auto goes_on = [&](int samples) {
         if (!steps.is_done() && world_.has_control_plane()) busy_until = elapsed;
         if (samples < kIntervals || samples % Usage::kSamplesPerNodePoint != 0) return true;
-        return scenario.runs_until_steady && elapsed < busy_until + kLongestSettling &&
+        return scenario.is_trial && elapsed < busy_until + kLongestSettling &&
                (busy_until == elapsed || !is_steady());
     };
     for (int i = 0; goes_on(i); ++i) {
         elapsed = scenario.duration * (i + 1) / kIntervals;
-        world_.time().run_for(zero + elapsed - base::steady_now());
+        TRY_VOID(world_.advance(zero + elapsed - base::steady_now()));
         TRY_VOID(steps.status());
         recorder_.sample();
         diagnosis_->look();
@@ -212,7 +237,10 @@ base::Result<json::object> Simulation::run(const Scenario& scenario, const Progr
     steps.report(&run);
     pools_.report(&run);
     health_.report(&run);
-    diagnosis_->report(&run);
+    Evidence evidence{.findings = diagnosis_->report(&run),
+                      .subjects = recorder_.subjects(),
+                      .is_trial = scenario.is_trial};
+    if (!expects("affectedWorkloads")) evidence.findings.clear();
     if (expects("downWorkloads") || expects("maxDownSeconds") || expects("affectedWorkloads"))
         diagnosis_->doubt_timing();
     // The metric does not count a rollout that began before the dump.
@@ -230,14 +258,13 @@ base::Result<json::object> Simulation::run(const Scenario& scenario, const Progr
         if (one->spec().updatestrategy().type() != "OnDelete")
             doubt_rollout(*one, one->status().currentnumberscheduled() -
                                     one->status().updatednumberscheduled());
-    run["leftOut"] = caveats().report(health_.disturbed(), setup_.assumed);
-    auto subjects = recorder_.subjects();
+    evidence.is_doubtful = report_caveats(evidence.findings, &run);
     for (const auto& [id, workload] : health_.workloads())
         if (workload.went_down || workload.ready_at_start + workload.ready() > 0)
-            subjects.insert("running workload");
+            evidence.subjects.insert("running workload");
     for (const NodePool& pool : setup_.nodes)
-        if (pool.price) subjects.insert("pool with a price");
-    judge(scenario.expectations, subjects, &run);
+        if (pool.price) evidence.subjects.insert("pool with a price");
+    judge(scenario.expectations, evidence, &run);
     world_.mirror().drop_handlers();
     return run;
 }

@@ -23,11 +23,12 @@ class Simulation {
     base::Status warm_up();
     // Performs steps that are not counted, and waits until the cluster is steady again. A step that
     // fails is left out.
-    void change(const std::vector<Step>& steps);
+    base::Status change(const std::vector<Step>& steps);
     // Runs the steps of `scenario`, which outlives this, and returns an element of the JSON
     // report's "runs". The same input gives the same result. Call it once.
     base::Result<json::object> run(const Scenario& scenario, const Progress& progress);
 
+    base::Result<PodGroups> pod_groups();
     const Mirror& mirror() { return world_.mirror(); }
     const Health& health() const { return health_; }
     Caveats& caveats() { return world_.caveats(); }
@@ -37,6 +38,8 @@ class Simulation {
     std::vector<PodPtr> changing_pods();
     bool is_steady();
     void note_drift();
+    // Adds "leftOut" to the report of a run. Returns whether an assumption counts.
+    bool report_caveats(const std::vector<Finding>& findings, json::object* run);
 
     const Scenario& setup_;
     const Dump& dump_;

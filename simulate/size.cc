@@ -92,27 +92,27 @@ class SizeSearch {
     // The first call is for the largest sizes.
     base::Result<bool> suffices(const Sizes& sizes) {
         if (const auto known = verdicts_.find(sizes); known != verdicts_.end())
-            return known->second != kFail;
+            return known->second != Verdict::kFail;
         const bool is_first = verdicts_.empty();
         auto runs = simulate(sizes);
         // In a smaller cluster, a step may lack the nodes that it names.
         if (!runs && (is_first || runs.error().code != base::Code::kInvalidArgument))
             return runs.error();
-        std::string& verdict = verdicts_[sizes] = runs ? worst_verdict(*runs) : kFail;
+        Verdict& verdict = verdicts_[sizes] = runs ? worst_verdict(*runs) : Verdict::kFail;
         if (!runs) return false;
-        if (verdict == kInconclusive && !is_first && verdicts_.at(best_) == kPass) verdict = kFail;
+        if (verdict == Verdict::kInconclusive && !is_first && verdicts_.at(best_) == Verdict::kPass)
+            verdict = Verdict::kFail;
         // Pods that do not fit from the start would never be seen to go down.
         for (const auto& run : *runs) {
             const auto serving = run.at("summary").at("servingPodsAtStart").to_number<double>();
             if (is_first) fully_serving_ = std::min(fully_serving_, serving);
-            if (serving < fully_serving_) verdict = kFail;
+            if (serving < fully_serving_) verdict = Verdict::kFail;
         }
-        if (is_first || (verdict != kFail && cost_of(sizes) < cost_of(best_))) {
+        if (is_first || (verdict != Verdict::kFail && cost_of(sizes) < cost_of(best_))) {
             best_ = sizes;
-            best_run_ = *std::ranges::find(
-                *runs, verdict, [](const auto& run) { return text_at(run, "/verdict"); });
+            best_run_ = *std::ranges::find(*runs, verdict, run_verdict);
         }
-        return verdict != kFail;
+        return verdict != Verdict::kFail;
     }
 
     // `sizes` suffice. Bisects one pool after the other.
@@ -151,14 +151,15 @@ class SizeSearch {
         json::object pools;
         for (std::size_t i = 0; i < sizes.size(); ++i)
             pools[pools_[i]->name] = sizes[i];
-        return {
-            {"verdict", verdicts_.at(sizes)}, {"pools", pools}, {"costPerHour", cost_of(sizes)}};
+        return {{"verdict", verdict_name(verdicts_.at(sizes))},
+                {"pools", pools},
+                {"costPerHour", cost_of(sizes)}};
     }
 
     json::object report() const {
         json::object size = row_of(best_);
         size["answer"] =
-            verdicts_.at(best_) == kFail
+            verdicts_.at(best_) == Verdict::kFail
                 ? fmt::format("Even the largest pools fail: {}.", text_of(best_))
                 : fmt::format("{}, for {} per hour: the cheapest of {} sizes tried with {}.",
                               text_of(best_), cost_of(best_), verdicts_.size(),
@@ -174,7 +175,7 @@ class SizeSearch {
     const std::size_t seeds_;
     const Progress& progress_;
     std::vector<const NodePool*> pools_;
-    std::map<Sizes, std::string> verdicts_;
+    std::map<Sizes, Verdict> verdicts_;
     double fully_serving_ = INFINITY;  // replicas at time zero, with the largest sizes
     double fixed_cost_ = 0;            // per hour, of the other pools
     Sizes best_;

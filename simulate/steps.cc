@@ -248,12 +248,12 @@ base::Task<void> StepRunner::drain(const DrainAction* action, std::string node,
     if (old == nullptr) co_return base::Status();
     if (action->then == "replace") CO_TRY_VOID(co_await add_replacement(&world_, old));
     const bool was_cordoned = old->spec().unschedulable();
-    const DrainLimits limits{action->timeout, action->skip_after};
+    const DrainLimits limits{action->timeout, action->skip_after, action->protect};
     DrainBlock& block = progress->blocked[node];
     const auto drained = co_await drain_node(&world_, node, limits, &block);
     if (drained && !*drained) {
         for (const PodPtr& pod : std::exchange(block.rejected, {}))
-            on_blocked_(*pod);
+            on_blocked_(*pod, block.protected_pods.contains(pod));
         if (limits.patience.count() > 0)
             CO_TRY_VOID(co_await set_cordon(&world_, node, was_cordoned));
         co_return base::Status();
@@ -278,7 +278,7 @@ void StepRunner::report(json::object* run) const {
         for (const auto& [node, block] : progress.blocked) {
             blocked.emplace_back(fmt::format("{} is not drained: {}", node, block.why));
             for (const PodPtr& pod : block.rejected)
-                on_blocked_(*pod);
+                on_blocked_(*pod, block.protected_pods.contains(pod));
         }
         if (!progress.finished || !blocked.empty()) ++unfinished;
         rows.push_back({{"title", steps_[i].title},

@@ -17,7 +17,7 @@ void discard_finished_jobs(World* world);
 class StepRunner {
   public:
     // Called for each pod that a drain could not evict, when it gives up or the run ends.
-    using OnBlocked = std::function<void(const Pod&)>;
+    using OnBlocked = std::function<void(const Pod&, bool is_protected)>;
 
     // Time zero is now. The arguments outlive it.
     StepRunner(World& world, std::span<const Step> steps, OnBlocked on_blocked);

@@ -1,8 +1,10 @@
 #include "simulate/world.h"
 
+#include <fmt/format.h>
 #include <re2/re2.h>
 
 #include "api/proto/core_v1_event.pb.h"
+#include "api/status.h"
 #include "apiserver/local_client.h"
 #include "apiserver/on_api_loop.h"
 #include "base/clock.h"
@@ -92,6 +94,7 @@ World::World(std::uint64_t seed, base::VirtualTime::WallTime start, const Dump& 
       load_(dump, mirror_),
       admin_(server_.make_client(admin_context().user)) {
     mirror_.on<Node>([this](const Node& node, bool) { node_names_.insert(api::key_of(node)); });
+    store_->observe(std::bind_front(&World::count_write, this));
     CHECK(server_.start_in_process().has_value());
     const bool ready = time_.run_until([this] { return server_.ready(); }, kSettleTime);
     CHECK(ready);
@@ -99,6 +102,7 @@ World::World(std::uint64_t seed, base::VirtualTime::WallTime start, const Dump& 
 
 void World::stop() {
     mirror_.drop_handlers();
+    store_->observe(nullptr);
     run(stop_all()).value();
 }
 
@@ -204,8 +208,63 @@ base::Task<api::ObjectPtr> World::create(std::unique_ptr<api::Message> object,
                                          apiserver::User user) {
     const auto& resource = api::resource_of(object->GetDescriptor());
     const std::string home = api::meta_of(*object).namespace_();
-    return server_.registry().create(resource, home, std::move(object),
-                                     {.user = std::move(user), .applied = true});
+    const auto* pod = dynamic_cast<const Pod*>(object.get());
+    const std::string workload = pod != nullptr ? workload_of(*pod) : "";
+    if (pod != nullptr) CO_TRY_VOID(pass_webhooks(*pod, ""));
+    const apiserver::WriteContext context{.user = std::move(user), .applied = true};
+    auto created = co_await server_.registry().create(resource, home, std::move(object), context);
+    if (!created && api::http_status(created.error()) == 403) {
+        std::string why = created.error().message;
+        RE2::Replace(&why, "^pods .*? is forbidden: ", "");
+        rejections_[{workload, ""}] = {std::move(why)};
+    }
+    co_return created;
+}
+
+base::Status World::pass_webhooks(const Pod& pod, const std::string& subresource) {
+    const std::string workload = workload_of(pod);
+    rejections_.erase({workload, subresource});
+    const auto* webhook = webhooks_.rejecting(pod, subresource);
+    if (webhook == nullptr) return {};
+    if (!webhook->conditions.empty()) caveats_.doubt(Doubt::kWebhooks, workload, workload);
+    base::Error error = webhook_error(*webhook);
+    rejections_[{workload, subresource}] = {error.message, true};
+    return error;
+}
+
+const World::Rejection* World::rejection_of(const std::string& workload) const {
+    const auto it = rejections_.lower_bound({workload, ""});
+    return it != rejections_.end() && it->first.first == workload ? &it->second : nullptr;
+}
+
+void World::count_write(const Store::Change& change) {
+    // An owner's status may change a few times for each of its pods.
+    constexpr std::size_t kWritesPerMinute = 2000;
+    constexpr std::size_t kWritesPerPod = 10;
+    constexpr std::size_t kMaxWaitingPods = 150'000;
+    if (!overrun_) return;
+    if (change.key.starts_with("/registry/pods/")) {
+        if (!change.before) most_pods_ = std::max(most_pods_, ++pods_);
+        if (!change.after) --pods_;
+        if (!change.before && mirror_.pods_on("").size() > kMaxWaitingPods)
+            overrun_ = base::invalid_argument(fmt::format(
+                "more than {} pods have no node, such as {}", kMaxWaitingPods, change.key));
+    }
+    if (base::steady_now() > writes_expire_) {
+        writes_.clear();
+        writes_expire_ = base::steady_now() + std::chrono::minutes(1);
+    }
+    if (const auto count = ++writes_[std::string(change.key)];
+        count > kWritesPerMinute + kWritesPerPod * most_pods_)
+        overrun_ = base::invalid_argument(fmt::format(
+            "the cluster does not settle: {} was written {} times in a simulated minute; check its "
+            "owners, its selector and any stages",
+            change.key, count));
+}
+
+base::Status World::advance(base::VirtualTime::Duration time) {
+    time_.run_until([this] { return !overrun_; }, time);
+    return overrun_;
 }
 
 std::string World::new_node_name(const std::string& pool) {

@@ -10,6 +10,7 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <unordered_map>
 
 #include "apiserver/server.h"
 #include "controllers/manager.h"
@@ -18,12 +19,18 @@
 #include "simulate/model/load.h"
 #include "simulate/model/planner.h"
 #include "simulate/model/pod_model.h"
+#include "simulate/model/webhooks.h"
 #include "simulate/store.h"
 
 namespace simulate {
 
 class World {
   public:
+    struct Rejection {
+        std::string message;
+        bool is_by_webhook = false;
+    };
+
     // Returns when the API server is ready. It is empty, and nothing else runs yet. `dump` outlives
     // it.
     World(std::uint64_t seed, base::VirtualTime::WallTime start, const Dump& dump,
@@ -35,6 +42,9 @@ class World {
     void stop();
     // Advances time until `task` has ended.
     base::Status run(base::Task<void> task);
+    // Advances time. If controllers write without end, it stops early, and InvalidArgument names
+    // the busiest object.
+    base::Status advance(base::VirtualTime::Duration time);
 
     // Sleeps, and then waits until the control plane is available. Cancelled with its task.
     base::Task<void> wait(base::Millis time);
@@ -43,11 +53,16 @@ class World {
     tools::PodBehavior behavior_of(const Pod& pod) const;
     // With admission, but without authorization and managedFields.
     base::Task<api::ObjectPtr> create(std::unique_ptr<api::Message> object, apiserver::User user);
+    // An error if a webhook rejects creating the pod, or that subresource of it.
+    base::Status pass_webhooks(const Pod& pod, const std::string& subresource);
+    // Why admission has rejected the last creation or eviction of its pods; null if it has not.
+    const Rejection* rejection_of(const std::string& workload) const;
     // "POOL-N". No name is used twice, since a local volume would attach to the new node.
     std::string new_node_name(const std::string& pool);
 
     base::TaskGroup& tasks() { return tasks_; }
     Mirror& mirror() { return mirror_; }
+    Webhooks& webhooks() { return webhooks_; }
     Planner& planner() { return planner_; }
     Caveats& caveats() { return caveats_; }
     const PodModel& pod_model() const { return pod_model_; }
@@ -66,12 +81,21 @@ class World {
     void on_control_plane_node();
     base::Awaitable<void> follow_quorum();
     base::Task<void> stop_all();
+    void count_write(const Store::Change& change);
 
     base::VirtualTime time_;
     std::shared_ptr<Store> store_;
     apiserver::ApiServer server_;
     Mirror mirror_{server_.caches()};
     Planner planner_{mirror_};
+    Webhooks webhooks_{mirror_, server_.caches()};
+    std::map<std::pair<std::string, std::string>, Rejection>
+        rejections_;                                       // by workload and subresource
+    std::unordered_map<std::string, std::size_t> writes_;  // by key, until writes_expire_
+    base::SteadyTime writes_expire_;
+    std::size_t pods_ = 0;
+    std::size_t most_pods_ = 0;
+    base::Status overrun_;
     Caveats caveats_;
     const PodModel pod_model_;
     Load load_;

@@ -4,22 +4,26 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <boost/algorithm/string/classification.hpp>
+#include <boost/algorithm/string/split.hpp>
 #include <boost/json.hpp>
 #include <filesystem>
+#include <set>
 #include <sstream>
 #include <thread>
 
 #include "api/codec/quote.h"
 #include "api/codec/yaml.h"
+#include "api/hollow.h"
 #include "base/bytes.h"
 #include "base/file.h"
-#include "base/ports.h"
 #include "hosts/api_names.h"
 #include "hosts/host_files.h"
 #include "hosts/kubeconfig.h"
 #include "hosts/lifecycle/config_lines.h"
 #include "hosts/lifecycle/haproxy.h"
 #include "hosts/lifecycle/http_call.h"
+#include "hosts/lifecycle/local/port_reservation.h"
 #include "hosts/lifecycle/role_serving.h"
 #include "hosts/lifecycle/settings.h"
 #include "kvstore/admin/member_id.h"
@@ -52,8 +56,27 @@ std::string disable_component_ports_in_range(const ClusterOptions& options) {
     return out;
 }
 
-std::string own_directory() {
-    return std::filesystem::read_symlink("/proc/self/exe").parent_path();
+// With the end of its log, since a CI job discards the directory.
+base::Error exit_error(const std::string& what, const Daemon& daemon) {
+    constexpr std::size_t kShownBytes = 1000;
+    std::string log = base::read_file(daemon.log()).value_or("");
+    if (log.size() > kShownBytes) log.erase(0, log.rfind('\n', log.size() - kShownBytes) + 1);
+    if (log.ends_with('\n')) log.pop_back();
+    return base::unavailable(fmt::format("{} exited; the end of {}:\n{}", what, daemon.log(), log));
+}
+
+// False if a member's configuration turns that controller off.
+bool creates_service_accounts(const std::string& file) {
+    const auto config = api::parse_yaml(base::read_file(file).value_or("")).value_or(nullptr);
+    boost::system::error_code ec;
+    const auto* selection = config.find_pointer("/controllers", ec);
+    if (selection == nullptr) return true;
+    std::set<std::string> words;
+    boost::split(words, boost::json::serialize(*selection), boost::is_any_of("[\", ]"));
+    const auto has = [&](const std::string& name) {
+        return words.contains(name) || words.contains(name + "-controller");
+    };
+    return has("serviceaccount") || (has("*") && !has("-serviceaccount"));
 }
 
 // The same with and without a slash at the end: the members' ids are made of it.
@@ -78,7 +101,34 @@ base::Result<net::Response> http_get(const std::string& url, std::optional<net::
     return http_call(url, std::move(tls), kCallTimeout);
 }
 
+// Too few if a request fails.
+int count_hollow_nodes(const Cluster& cluster) {
+    int out = 0;
+    std::string next;
+    do {
+        const auto response = http_get(
+            cluster.api_url() + "/api/v1/nodes?limit=500&continue=" + net::percent_encode(next),
+            cluster.admin_tls());
+        if (!response) break;
+        const auto page = api::parse_json(response->text()).value_or(nullptr);
+        boost::system::error_code ec;
+        const auto text = [&](const boost::json::value& value, const char* pointer) {
+            const auto* found = value.find_pointer(pointer, ec);
+            return found && found->is_string() ? std::string(found->get_string()) : "";
+        };
+        if (const auto* items = page.find_pointer("/items", ec); items && items->is_array())
+            for (const auto& node : items->get_array())
+                out += text(node, "/spec/providerID").starts_with(api::kHollowProvider);
+        next = text(page, "/metadata/continue");
+    } while (!next.empty());
+    return out;
+}
+
 }  // namespace
+
+std::string coxswain_program() {
+    return std::filesystem::read_symlink("/proc/self/exe").replace_filename("coxswain");
+}
 
 std::string Cluster::member_url(const ClusterMember& m, const char* which) const {
     const std::string_view w = which;
@@ -114,6 +164,11 @@ base::Result<Cluster> Cluster::create(const ClusterOptions& options) {
         if (const auto valid = hosts::check_host(name); !valid)
             return valid.error().with_context("--tls-san");
     Cluster cluster(options);
+    cluster.plain_nodes_ = options.hollow_nodes;
+    cluster.options_.hollow_nodes = static_cast<int>(options.shaped_nodes.size());
+    for (int i = 0; i < options.hollow_nodes; ++i)
+        if (!options.shaped_nodes.contains(fmt::format("hollow-node-{}", i)))
+            ++cluster.options_.hollow_nodes;
     cluster.options_.directory = full_path(options.directory);
     TRY_VOID(check_storable_path("--dir", cluster.options_.directory));
     TRY_VOID(base::make_directories(cluster.options_.directory, 0700));
@@ -133,7 +188,10 @@ base::Status Cluster::choose_ports() {
     std::vector<std::uint16_t> ports;
     const auto count = static_cast<std::size_t>(options_.members) * 3 + 1;
     if (options_.base_port == 0) {
-        TRY(ports, base::free_loopback_ports(count));
+        while (ports.size() < count) {
+            TRY(reservations_.emplace_back(), PortReservation::make());
+            ports.push_back(reservations_.back()->port());
+        }
     } else {
         if (options_.base_port + count > 65535)
             return base::invalid_argument("--base-port is too high for the number of members");
@@ -257,7 +315,16 @@ base::Status Cluster::make_configurations() const {
         TRY_VOID(base::write_file_atomic(path("haproxy", "haproxy.cfg"), haproxy_config(options)));
     }
     if (options_.hollow_nodes > 0) {
-        std::string text = fmt::format("name: hollow-nodes\ncount: {}\n", options_.hollow_nodes);
+        std::string text = fmt::format("name: hollow-nodes\ncount: {}\n", plain_nodes_);
+        if (!options_.shaped_nodes.empty()) {
+            const std::string file = path("hollow-nodes", "nodes.json");
+            std::string nodes;
+            for (const auto& [name, node] : options_.shaped_nodes)
+                nodes += (nodes.empty() ? "[" : ",\n") + node;
+            TRY_VOID(base::make_directories(path("hollow-nodes", ""), 0700));
+            TRY_VOID(base::write_file_atomic(file, nodes + "]\n"));
+            text += "nodes-file: " + api::json_quote(file) + "\n";
+        }
         for (const std::string& line : options_.extra_flags)
             if (line.starts_with("emulated-version:")) text += line + "\n";
         if (options_.insecure)
@@ -340,7 +407,7 @@ base::Result<Cluster> Cluster::open_even_if_moved(const std::string& directory) 
 base::Status Cluster::start_member(const ClusterMember& m) {
     if (daemon(m.name).pid() != 0) return {};
     const std::string file = path(m.name, "config.yaml");
-    std::vector<std::string> command{own_directory() + "/coxswain", "server", "--config", file};
+    std::vector<std::string> command{coxswain_program(), "server", "--config", file};
     // Without this key the directory may be an earlier release's, whose --set repeated keys.
     if (!base::read_file(pki("kubelet-client.key")))
         for (const auto& member : members_)
@@ -354,7 +421,7 @@ base::Status Cluster::start_member(const ClusterMember& m) {
         command.push_back("--kubelet-client-certificate=" + pki("kubelet-client.crt"));
         command.push_back("--kubelet-client-key=" + pki("kubelet-client.key"));
     }
-    return daemon(m.name).start(std::move(command));
+    return daemon(m.name).start(std::move(command), orphan_signal_);
 }
 
 base::Status Cluster::start_haproxy() {
@@ -362,15 +429,33 @@ base::Status Cluster::start_haproxy() {
     const char* kPlaces[] = {"/usr/sbin/haproxy", "/usr/local/sbin/haproxy", "/usr/bin/haproxy"};
     for (const char* place : kPlaces)
         if (::access(place, X_OK) == 0)
-            return daemon("haproxy").start({place, "-db", "-f", path("haproxy", "haproxy.cfg")});
+            return daemon("haproxy").start({place, "-db", "-f", path("haproxy", "haproxy.cfg")},
+                                           orphan_signal_);
     return base::not_found("--haproxy: haproxy is not installed (Debian: apt-get install haproxy)");
 }
 
 base::Status Cluster::start_hollow_nodes() {
     if (options_.hollow_nodes == 0 || daemon("hollow-nodes").pid() != 0) return {};
     return daemon("hollow-nodes")
-        .start({own_directory() + "/coxswain", "hollow-nodes", "--config",
-                path("hollow-nodes", "config.yaml")});
+        .start({coxswain_program(), "hollow-nodes", "--config",
+                path("hollow-nodes", "config.yaml")},
+               orphan_signal_);
+}
+
+base::Result<std::vector<std::string>> Cluster::stop(int signal) const {
+    std::vector<std::string> all{"hollow-nodes", "haproxy"};
+    for (const auto& m : members_)
+        all.push_back(m.name);
+    std::vector<std::string> out;
+    for (const auto& what : all) {
+        TRY(const bool ran, daemon(what).stop(signal));
+        if (ran) out.push_back(what);
+    }
+    return out;
+}
+
+bool Cluster::is_running() const {
+    return std::ranges::any_of(members_, [&](const auto& m) { return daemon(m.name).pid() != 0; });
 }
 
 MemberStatus Cluster::status(const ClusterMember& m) const {
@@ -424,9 +509,7 @@ base::Status Cluster::wait_ready(base::Millis timeout) const {
     const auto until = std::chrono::steady_clock::now() + timeout;
     for (const auto& m : members_) {
         for (;;) {
-            if (daemon(m.name).pid() == 0)
-                return base::unavailable(fmt::format("member {} exited; see the end of {}", m.name,
-                                                     daemon(m.name).log()));
+            if (daemon(m.name).pid() == 0) return exit_error("member " + m.name, daemon(m.name));
             const auto ready = http_get(member_url(m, "api") + "/readyz", admin_tls());
             if (ready && ready->status == 200) break;
             if (std::chrono::steady_clock::now() > until)
@@ -444,10 +527,23 @@ base::Status Cluster::wait_api(base::Millis timeout) const {
 }
 
 base::Status Cluster::wait_nodes(base::Millis timeout) const {
-    if (options_.hollow_nodes == 0) return {};
-    TRY_VOID(wait_for_path("/api/v1/namespaces/default/serviceaccounts/default", timeout));
-    return wait_for_path(fmt::format("/api/v1/nodes/hollow-node-{}", options_.hollow_nodes - 1),
-                         timeout);
+    if (creates_service_accounts(path(members_.front().name, "config.yaml")))
+        TRY_VOID(wait_for_path("/api/v1/namespaces/default/serviceaccounts/default", timeout));
+    auto progressed = std::chrono::steady_clock::now();
+    for (int most = 0; most < options_.hollow_nodes;) {
+        if (daemon("hollow-nodes").pid() == 0)
+            return exit_error("hollow-nodes", daemon("hollow-nodes"));
+        const auto began = std::chrono::steady_clock::now();
+        if (began > progressed + timeout)
+            return base::unavailable(fmt::format("only {} of {} nodes have registered; see {}", most,
+                                                 options_.hollow_nodes,
+                                                 daemon("hollow-nodes").log()));
+        const int found = count_hollow_nodes(*this);
+        if (found >= options_.hollow_nodes) break;
+        if (found > most) most = found, progressed = began;
+        std::this_thread::sleep_for(base::Millis(10) + (std::chrono::steady_clock::now() - began));
+    }
+    return {};
 }
 
 base::Status Cluster::wait_for_path(const std::string& path, base::Millis timeout) const {
@@ -456,12 +552,11 @@ base::Status Cluster::wait_for_path(const std::string& path, base::Millis timeou
         const auto ready = http_get(api_url() + path, admin_tls());
         if (ready && ready->status == 200) return {};
         if (options_.haproxy && daemon("haproxy").pid() == 0)
-            return base::unavailable("haproxy exited; see " + daemon("haproxy").log() +
-                                     " for the cause");
+            return exit_error("haproxy", daemon("haproxy"));
         if (std::chrono::steady_clock::now() > until)
             return base::unavailable(api_url() + " is not ready: " +
                                      (ready ? std::string(ready->text()) : ready.error().message));
-        std::this_thread::sleep_for(base::Millis(50));
+        std::this_thread::sleep_for(base::Millis(20));
     }
 }
 

@@ -8,10 +8,11 @@
 //   DIR/pki/{users-ca,kubernetes-admin}.{crt,key}
 //   DIR/pki/sa.{key,pub}             what all members sign service accounts' tokens with
 //   DIR/<member>/{config.yaml,log,pid,data/}
-//   DIR/haproxy/{haproxy.cfg,pid,log}, DIR/hollow-nodes/{config.yaml,pid,log}
+//   DIR/haproxy/{haproxy.cfg,pid,log}, DIR/hollow-nodes/{config.yaml,nodes.json,pid,log}
 //   DIR/admin.kubeconfig
 
 #include <cstdint>
+#include <map>
 #include <optional>
 #include <string>
 #include <vector>
@@ -22,10 +23,16 @@
 
 namespace tools {
 
+class PortReservation;
+
+// The coxswain beside this program.
+std::string coxswain_program();
+
 struct ClusterOptions {
     std::string directory;
     int members = 3;
     int hollow_nodes = 0;
+    std::map<std::string, std::string> shaped_nodes;  // more hollow nodes: JSON, by name
     bool haproxy = false;
     bool insecure = false;
     std::uint16_t base_port = 0;           // 0: free ones are chosen
@@ -64,7 +71,7 @@ class Cluster {
     // If so, gives the cluster its own ports and datastore identity. It keeps its data, settings,
     // CAs and keys. A call completes an interrupted one. `base_port`: as in ClusterOptions.
     base::Status relocate(std::uint16_t base_port);
-    // Copies this running cluster into an empty directory, where it then has_moved().
+    // Copies this running or stopped cluster into an empty directory, where it then has_moved().
     base::Status copy_to(const std::string& directory) const;
 
     const std::vector<ClusterMember>& members() const { return members_; }
@@ -82,6 +89,12 @@ class Cluster {
     // InvalidArgument for a name (or id) that no member has. "leader" is the present one.
     base::Result<const ClusterMember*> find(const std::string& name_or_id) const;
 
+    // The processes that it starts from now on get `signal` when this process ends.
+    void end_with_this_process(int signal) { orphan_signal_ = signal; }
+    // Stops all processes, and returns the names of those that were running.
+    base::Result<std::vector<std::string>> stop(int signal) const;
+    // Whether any member's process exists.
+    bool is_running() const;
     // Each starts what is not running yet.
     base::Status start_member(const ClusterMember& member);
     base::Status start_haproxy();
@@ -98,7 +111,7 @@ class Cluster {
     base::Status wait_ready(base::Millis timeout) const;
     // Until api_url() answers: through the load balancer, where there is one.
     base::Status wait_api(base::Millis timeout) const;
-    // Until the last hollow node has registered, and pods can be created in the default namespace.
+    // Until all hollow nodes have registered, and pods can be created in the default namespace.
     base::Status wait_nodes(base::Millis timeout) const;
 
   private:
@@ -128,6 +141,9 @@ class Cluster {
     std::string origin_;  // the directory for which its files were written
     std::vector<ClusterMember> members_;
     std::uint16_t haproxy_port_ = 0;
+    int plain_nodes_ = 0;  // of a new cluster: the hollow nodes without a shape
+    int orphan_signal_ = 0;
+    std::vector<std::shared_ptr<PortReservation>> reservations_;
 };
 
 }  // namespace tools

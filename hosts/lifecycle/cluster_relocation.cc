@@ -114,12 +114,17 @@ base::Status Cluster::relocate(std::uint16_t base_port) {
 }
 
 base::Status Cluster::copy_to(const std::string& directory) const {
-    const auto leader = find("leader");
-    if (!leader)
-        return leader.error().with_context("start the cluster, or copy its directory with cp -a");
+    // Without one, all members' data is copied, and relocate() takes the newest.
+    const ClusterMember* leader = nullptr;
     Target source;
-    TRY(source.endpoints.emplace_back(), net::Endpoint::parse(member_url(**leader, "client")));
-    source.tls = admin_tls();
+    if (is_running()) {
+        TRY_VOID(open(options_.directory));
+        const auto found = find("leader");
+        if (!found) return found.error().with_context("start all members, or stop them all");
+        leader = *found;
+        TRY(source.endpoints.emplace_back(), net::Endpoint::parse(member_url(*leader, "client")));
+        source.tls = admin_tls();
+    }
     TRY_VOID(base::make_directories(directory, 0700));
     TRY(const auto lock, base::PlaceInUse::claim(directory));
     std::error_code ec;
@@ -133,26 +138,30 @@ base::Status Cluster::copy_to(const std::string& directory) const {
         const fs::path name = it->path().filename();
         const bool is_other_cluster = fs::exists(it->path() / "cluster.yaml", ec);
         if (is_other_cluster ||
-            (it.depth() == 1 && (name == "data" || name == "log" || name == "pid")))
+            (it.depth() == 1 && ((name == "data" && leader) || name == "log" || name == "pid")))
             it.disable_recursion_pending();
         else if (it->is_regular_file(ec) && name != "cluster.yaml")
             files.push_back(it->path());
     }
     if (ec) return base::errno_error(ec.value(), "list " + options_.directory);
-    TRY_VOID(call_bytes(source, "/coxswainpb.Members/Flush", "", std::chrono::minutes(1)));
+    if (leader)
+        TRY_VOID(call_bytes(source, "/coxswainpb.Members/Flush", "", std::chrono::minutes(1)));
     // Without cluster.yaml, no command could complete or remove a partial copy.
     absl::Cleanup discard = [&] {
         for (const auto& entry : fs::directory_iterator(directory, ec))
             fs::remove_all(entry.path(), ec);
     };
-    TRY_VOID(kvstore::write_checkpoint(
-        {.from = path((*leader)->name, "data/db"), .to = directory + kRelocationSnapshot}));
+    if (leader)
+        TRY_VOID(kvstore::write_checkpoint(
+            {.from = path(leader->name, "data/db"), .to = directory + kRelocationSnapshot}));
     for (const fs::path& file : files) {
         const fs::path target = directory / file.lexically_relative(options_.directory);
         TRY_VOID(base::make_directories(target.parent_path(), 0700));
         if (!fs::copy_file(file, target, ec))
             return base::errno_error(ec.value(), "copy " + file.string());
     }
+    if (!leader && is_running())
+        return base::unavailable(options_.directory + " was started while it was being copied");
     Cluster copy = *this;
     copy.options_.directory = directory;
     TRY_VOID(copy.save());

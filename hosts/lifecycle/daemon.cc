@@ -1,6 +1,7 @@
 #include "hosts/lifecycle/daemon.h"
 
 #include <fcntl.h>
+#include <sys/prctl.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -53,7 +54,7 @@ int Daemon::pid() const {
     return 0;
 }
 
-base::Status Daemon::start(std::vector<std::string> command) const {
+base::Status Daemon::start(std::vector<std::string> command, int orphan_signal) const {
     const int out = ::open(log().c_str(), O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0600);
     if (out < 0) return base::errno_error(errno, "open " + log());
     std::vector<char*> argv;
@@ -63,10 +64,15 @@ base::Status Daemon::start(std::vector<std::string> command) const {
     // Closed by a successful exec: from then on pid() knows it.
     int trouble[2];
     if (::pipe2(trouble, O_CLOEXEC) != 0) return base::errno_error(errno, "pipe");
+    const pid_t parent = ::getpid();
     const pid_t pid = ::fork();
     if (pid < 0) return base::errno_error(errno, "fork");
     if (pid == 0) {
         ::setsid();
+        if (orphan_signal != 0) {
+            std::signal(orphan_signal, SIG_DFL);
+            if (::prctl(PR_SET_PDEATHSIG, orphan_signal) != 0 || ::getppid() != parent) ::_exit(1);
+        }
         const int null = ::open("/dev/null", O_RDONLY);
         ::dup2(null, 0);
         ::dup2(out, 1);

@@ -19,7 +19,8 @@ class Daemon {
     // 0: it does not run.
     int pid() const;
     // In a session of its own. An error when the program cannot be started at all.
-    base::Status start(std::vector<std::string> command) const;
+    // Unless `orphan_signal` is 0, it gets that signal when the calling thread ends.
+    base::Status start(std::vector<std::string> command, int orphan_signal = 0) const;
     // `signal` to the process, then waits until it is gone; false when it did not run. After
     // SIGTERM's patience SIGKILL follows.
     base::Result<bool> stop(int signal) const;

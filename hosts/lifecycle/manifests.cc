@@ -1,19 +1,20 @@
 #include "hosts/lifecycle/manifests.h"
 
+#include <absl/cleanup/cleanup.h>
 #include <fmt/format.h>
+#include <sys/mman.h>
+#include <unistd.h>
 
 #include <boost/json.hpp>
-#include <filesystem>
-#include <set>
 #include <thread>
 
-#include "api/codec/yaml.h"
+#include "api/codec/json.h"
 #include "base/file.h"
 #include "hosts/lifecycle/http_call.h"
+#include "hosts/lifecycle/local/owned.h"
 
 namespace tools {
 
-namespace fs = std::filesystem;
 namespace json = boost::json;
 
 namespace {
@@ -29,25 +30,6 @@ const json::array* array_at(const json::value& value, const char* pointer) {
     boost::system::error_code ec;
     const json::value* found = value.find_pointer(pointer, ec);
     return found != nullptr ? found->if_array() : nullptr;
-}
-
-base::Status add_manifest(const std::string& file, const json::value& object,
-                          std::vector<Manifest>* out) {
-    const std::string kind = string_at(object, "/kind");
-    if (const auto* items = array_at(object, "/items");
-        items != nullptr && kind.ends_with("List")) {
-        for (const json::value& item : *items)
-            TRY_VOID(add_manifest(file, item, out));
-        return {};
-    }
-    out->push_back({.file = file,
-                    .api_version = string_at(object, "/apiVersion"),
-                    .kind = kind,
-                    .namespace_name = string_at(object, "/metadata/namespace"),
-                    .name = string_at(object, "/metadata/name"),
-                    .json = api::json_text(object)});
-    if (!kind.empty() && !out->back().api_version.empty() && !out->back().name.empty()) return {};
-    return base::invalid_argument(file + ": each object needs apiVersion, kind and metadata.name");
 }
 
 base::Result<json::value> request_json(const Cluster& cluster, const std::string& method,
@@ -78,8 +60,10 @@ base::Status apply_manifest(const Cluster& cluster, const Manifest& object) {
             path += "/namespaces/" + net::percent_encode(object.namespace_name.empty()
                                                              ? "default"
                                                              : object.namespace_name);
-        path += fmt::format("/{}/{}?fieldManager=coxctl&force=true&fieldValidation=Strict", plural,
-                            net::percent_encode(object.name));
+        // With the same manager, an implied Namespace would lose the labels of an earlier manifest.
+        path += fmt::format("/{}/{}?force=true&fieldManager={}", plural,
+                            net::percent_encode(object.name),
+                            object.is_optional ? "coxctl-import" : "coxctl&fieldValidation=Strict");
         TRY_VOID(request_json(cluster, "APPLY", path, object.json));
         return {};
     }
@@ -88,22 +72,36 @@ base::Status apply_manifest(const Cluster& cluster, const Manifest& object) {
 
 }  // namespace
 
-base::Result<std::vector<Manifest>> read_manifests(const std::string& directory) {
-    std::set<std::string> files;
-    std::error_code ec;
-    for (fs::directory_iterator it(directory, ec), end; !ec && it != end; it.increment(ec))
-        if (const fs::path type = it->path().extension();
-            type == ".yaml" || type == ".yml" || type == ".json")
-            files.insert(it->path());
-    if (ec) return base::errno_error(ec.value(), "--manifests " + directory);
-    std::vector<Manifest> out;
-    for (const std::string& file : files) {
-        TRY(const std::string text, base::read_file(file));
-        const auto documents = api::parse_yaml_documents(text);
-        if (!documents) return documents.error().with_context(file);
-        for (const json::value& document : *documents)
-            TRY_VOID(add_manifest(file, document, &out));
-    }
+base::Result<ClusterFixture> ClusterFixture::read(const FixtureSources& sources) {
+    ClusterFixture out;
+    if (sources.manifests.empty() && sources.pools.empty() && sources.scenario.empty()) return out;
+    const json::object request{
+        {"manifests", json::array(sources.manifests.begin(), sources.manifests.end())},
+        {"pools", json::array(sources.pools.begin(), sources.pools.end())},
+        {"scenario", sources.scenario}};
+    const int output = ::memfd_create("fixture", MFD_CLOEXEC);
+    if (output < 0) return base::errno_error(errno, "memfd_create");
+    const absl::Cleanup close_output = [&] { ::close(output); };
+    TRY(const int code,
+        run_owned({coxswain_program(), "__fixture", api::json_text(request)}, output));
+    if (code > 1)
+        return base::internal_error(
+            fmt::format("{} could not read the manifests: exit code {}", coxswain_program(), code));
+    TRY(const auto text, base::Mapping::of(output, ::lseek(output, 0, SEEK_END), "the manifests"));
+    if (code == 1) return base::invalid_argument(std::string(text.bytes()));
+    TRY(const json::value fixture, api::parse_json(text.bytes()));
+    for (const auto& warning : fixture.at("warnings").as_array())
+        fmt::print(stderr, "{}\n", string_at(warning, ""));
+    for (const auto& node : fixture.at("nodes").as_array())
+        out.nodes[string_at(node, "/metadata/name")] = api::json_text(node);
+    for (const auto& item : fixture.at("objects").as_array())
+        out.manifests.push_back({.origin = string_at(item, "/origin"),
+                                 .api_version = string_at(item, "/object/apiVersion"),
+                                 .kind = string_at(item, "/object/kind"),
+                                 .namespace_name = string_at(item, "/object/metadata/namespace"),
+                                 .name = string_at(item, "/object/metadata/name"),
+                                 .json = api::json_text(item.at("object")),
+                                 .is_optional = item.at("optional").as_bool()});
     return out;
 }
 
@@ -115,20 +113,24 @@ base::Status apply_manifests(const Cluster& cluster, std::vector<Manifest> manif
     auto progressed = std::chrono::steady_clock::now();
     for (;;) {
         base::Status outcome;
+        std::string skipped;
         const auto applied = std::erase_if(manifests, [&](const Manifest& object) {
             const base::Status done = apply_manifest(cluster, object);
-            if (!done && outcome)
-                outcome = done.error().with_context(
-                    fmt::format("{}: {} {:?}", object.file, object.kind, object.name));
+            if (!done && object.is_optional)
+                skipped += fmt::format("skipped {}: {:?}\n", object.origin, done.error().message);
+            else if (!done && outcome)
+                outcome = done.error().with_context(object.origin);
             return done.has_value();
         });
-        if (outcome) return outcome;
+        if (manifests.empty()) return {};
         const auto now = std::chrono::steady_clock::now();
         if (applied > 0) progressed = now;
         const bool awaits_controllers =
-            outcome.error().message.ends_with(R"(serviceaccount "default" not found)");
-        if (now - progressed > (awaits_controllers ? kPatienceWithControllers : kPatience))
+            !outcome && outcome.error().message.ends_with(R"(serviceaccount "default" not found)");
+        if (now - progressed > (awaits_controllers ? kPatienceWithControllers : kPatience)) {
+            fmt::print(stderr, "{}", skipped);
             return outcome;
+        }
         std::this_thread::sleep_for(base::Millis(50));
     }
 }

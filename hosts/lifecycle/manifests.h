@@ -1,5 +1,5 @@
 #pragma once
-// A directory of manifests that a local cluster gets at its start. Blocking; main thread.
+// The objects and nodes that a local cluster gets at its start. Blocking; main thread.
 
 #include <string>
 #include <vector>
@@ -9,17 +9,29 @@
 namespace tools {
 
 struct Manifest {
-    std::string file;
+    std::string origin;  // for errors
     std::string api_version;
     std::string kind;
     std::string namespace_name;
     std::string name;
     std::string json;
+    bool is_optional = false;  // dumped or implied: if it is rejected, it is skipped
 };
 
-// The objects in the .yaml, .yml and .json files of `directory`, in the order of the files' names.
-// An error names the file.
-base::Result<std::vector<Manifest>> read_manifests(const std::string& directory);
+// What `coxswain simulate` takes.
+struct FixtureSources {
+    std::vector<std::string> manifests;  // paths
+    std::vector<std::string> pools;      // YAML
+    std::string scenario;                // a path, or ""
+};
+
+struct ClusterFixture {
+    // Runs coxswain, and prints on stderr what it has left out. An error names the file.
+    static base::Result<ClusterFixture> read(const FixtureSources& sources);
+
+    std::vector<Manifest> manifests;
+    std::map<std::string, std::string> nodes;  // as ClusterOptions::shaped_nodes
+};
 
 // With server-side apply. An object may precede its Namespace or its CRD, because those that fail
 // are retried while others succeed. An error names the file and the object.

@@ -105,18 +105,22 @@ const api::ResourceInfo* resource_in_path(const fs::path& path) {
     return nullptr;
 }
 
-// Older support bundles and kubectl releases write lists without any kind.
+// Older support bundles and kubectl releases write lists, and Insights objects, without a kind.
 void add_missing_type(const std::string& file, json::value* document) {
     if (document->is_array()) *document = json::object{{"items", std::move(*document)}};
     auto* list = document->if_object();
-    if (list == nullptr || list->contains("kind") || !list->contains("items")) return;
-    static const RE2 kLink(R"(/apis?/(.*?v\d\w*)/(?:namespaces/[^/]+/)?(\w+))");
+    if (list == nullptr || list->contains("kind")) return;
+    static const RE2 kLink(R"(/apis?/(.*?v\d\w*)/(?:namespaces/[^/]+/)?(\w+)(?:/[^/]+)?)");
     std::string version;
     std::string plural;
     const bool has_link =
         RE2::FullMatch(text_at(*document, "/metadata/selfLink"), kLink, &version, &plural);
-    if (const auto* resource = resource_in_path(has_link ? plural : file);
-        resource != nullptr && !text_at(*document, "/items/0/metadata/uid").empty()) {
+    const auto* resource = resource_in_path(has_link ? plural : file);
+    if (!list->contains("items")) {
+        if (!has_link || resource == nullptr) return;
+        (*list)["kind"] = resource->kind;
+        (*list)["apiVersion"] = version;
+    } else if (resource != nullptr && !text_at(*document, "/items/0/metadata/uid").empty()) {
         (*list)["kind"] = std::string(resource->kind) + "List";
         (*list)["apiVersion"] = has_link ? version : resource->api_version();
     } else if (has_link || !text_at(*document, "/items/0/metadata/name").empty()) {

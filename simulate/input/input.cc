@@ -34,7 +34,15 @@ bool screen(InputObject* object, Caveats* caveats) {
     if (kind == "Event" || kind == "Lease" || kind == "ComponentStatus") return false;
     if (kind == "Secret") return note(kSecretsOmitted), false;
     if (kind.ends_with("WebhookConfiguration"))
-        return note("Admission webhooks are not called"), false;
+        note("Admission webhooks are not called, and allow all unless their Service is down");
+    if (kind == "Pod" && object->uid().empty() &&
+        !text_at(object->value, "/metadata/annotations/helm.sh~1hook").empty())
+        return note("The pods of Helm hooks and tests are not loaded"), false;
+    // Redaction may leave these as numbers or lists.
+    json::error_code ec;
+    if (auto* info = object->value.find_pointer("/status/nodeInfo", ec); info && info->is_object())
+        for (const char* key : {"machineID", "systemUUID", "bootID"})
+            info->get_object().erase(key);
     if (kind == "APIService") {
         if (!text_at(object->value, "/spec/service/name").empty())
             note("Aggregated API servers are not called");
@@ -122,7 +130,8 @@ base::Status Input::add(json::value value, const std::string& origin) {
                                       ": an object needs apiVersion, kind and metadata.name");
     ++seen;
     if (!object.uid().empty()) upgrade_version(&object);
-    if (api::find_kind(text_at(object.value, "/apiVersion"), kind) != nullptr) {
+    if ((!keeps_manifests || !object.uid().empty()) &&
+        api::find_kind(text_at(object.value, "/apiVersion"), kind) != nullptr) {
         if (!object.uid().empty()) note_activity(object.value, this);
         if (!screen(&object, &caveats)) return {};
     }

@@ -18,6 +18,8 @@ namespace simulate {
 using Progress = std::function<void(double done, const std::string& activity)>;
 
 inline constexpr const char* kSecretsOmitted = "Secrets are not loaded";
+inline constexpr const char* kInvalidOmitted =
+    "Invalid objects that do not affect pods are not loaded";
 
 // The string at a JSON pointer; "" if there is none.
 std::string text_at(const json::value& value, std::string_view pointer);
@@ -39,6 +41,8 @@ struct Input {
     // Adds an object, or the items of a List or an array.
     base::Status add(json::value value, const std::string& origin);
 
+    // For a real API server: no manifest is left out or changed, not even a Secret.
+    bool keeps_manifests = false;
     std::vector<InputObject> objects;
     std::size_t seen = 0;              // objects, including those that are left out
     bool lists_pdbs = false;           // otherwise, the cluster may have PDBs that the input lacks

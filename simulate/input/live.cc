@@ -15,7 +15,8 @@ constexpr std::chrono::minutes kPageTimeout{1};
 struct Listed {
     const char* version;
     const char* resource;
-    bool is_new = false;  // a supported cluster may not serve it
+    bool is_new = false;       // a supported cluster may not serve it
+    bool is_optional = false;  // the verdict is sound without it
 };
 // Pods come before their owners and volumes, so that a new pod does not lack them.
 constexpr Listed kListed[] = {
@@ -43,6 +44,10 @@ constexpr Listed kListed[] = {
     {"apis/storage.k8s.io/v1", "csinodes"},
     {"apis/storage.k8s.io/v1", "csidrivers"},
     {"apis/storage.k8s.io/v1", "csistoragecapacities"},
+    {"apis/admissionregistration.k8s.io/v1", "mutatingwebhookconfigurations"},
+    {"apis/admissionregistration.k8s.io/v1", "validatingwebhookconfigurations"},
+    {"apis/networking.k8s.io/v1", "ingresses", false, true},
+    {"apis/karpenter.sh/v1", "nodepools", true, true},
     {"apis/resource.k8s.io/v1", "deviceclasses", true},
     {"apis/resource.k8s.io/v1", "resourceslices", true},
     {"apis/resource.k8s.io/v1", "resourceclaims", true},
@@ -63,7 +68,7 @@ base::Task<void> list_all(std::shared_ptr<api::Client> client, std::string prefi
                 const int code = api::http_status(page.error());
                 if (&listed == kListed || (code != 403 && code != 404))
                     co_return page.error().with_context(fmt::format("list {}", listed.resource));
-                if (code == 403 || !listed.is_new)
+                if (!listed.is_optional && (code == 403 || !listed.is_new))
                     input->caveats.doubt(Doubt::kUnreadable,
                                          fmt::format("{} (HTTP {})", listed.resource, code));
                 break;

@@ -121,8 +121,9 @@ ApplyAction read_apply(const Field& field, Step* step) {
 }
 
 DrainAction read_drain(const Field& field, Step* step) {
-    DrainAction out{
-        read_nodes(field, {"parallel", "timeout", "skipAfter", "downtime", "then"}, step)};
+    DrainAction out{read_nodes(
+        field, {"parallel", "timeout", "skipAfter", "downtime", "then", "protect"}, step)};
+    out.protect = field["protect"].text();
     out.parallel = field["parallel"].integer(1, kMaxNodes, 1);
     out.timeout = field["timeout"].duration();
     out.skip_after = field["skipAfter"].duration();
@@ -234,23 +235,24 @@ Step read_step(const Field& field, base::Millis duration) {
 
 }  // namespace
 
-base::Result<Scenario> read_scenario(const std::string& file) {
+base::Result<Scenario> read_scenario(const std::string& file, ScenarioUse use) {
     TRY(const Field root, Field::read(file));
-    TRY(Scenario out, read_scenario(root));
+    TRY(Scenario out, read_scenario(root, use));
     if (!root["name"]) out.name = std::filesystem::path(file).stem();
     return out;
 }
 
-base::Result<Scenario> read_scenario(const Field& root) {
+base::Result<Scenario> read_scenario(const Field& root, ScenarioUse use) {
     root.allow({"name", "duration", "cluster", "nodes", "steps", "expect", "seed", "start",
                 "warmUp", "podStartTime", "podStopTime", "schedulerConfig", "stages", "healPods",
-                "assume"});
+                "assume", "objectives"});
     Scenario out;
     out.name = root["name"].text();
     out.seed = root["seed"].integer(INT64_MIN, INT64_MAX, out.seed);
     if (const Field start = root["start"])
         out.start = start.take(parse_calendar_time(start.text()));
-    out.duration = root.required("duration").duration();
+    if (use == ScenarioUse::kRun) root.required("duration");
+    out.duration = root["duration"].duration(std::chrono::years(1));
     if (out.duration < std::chrono::seconds(1)) root["duration"].fail("must be at least 1s");
     out.warm_up = root["warmUp"].duration(out.warm_up);
     if (out.warm_up < kMinWarmUp) root["warmUp"].fail("must be at least 30s");
@@ -259,6 +261,8 @@ base::Result<Scenario> read_scenario(const Field& root) {
     out.pods.heal = root["healPods"].boolean();
     for (const Field& item : root["assume"].items())
         out.assumed.insert(item.take(parse_doubt(item.text())));
+    for (const Field& item : root["objectives"].items())
+        out.objectives.add(item);
     out.scheduler_config = root["schedulerConfig"].path();
     for (const Field& item : root["cluster"].items())
         out.cluster.push_back(item.path());

@@ -8,9 +8,11 @@
 
 #include "simulate/input/field.h"
 #include "simulate/input/input.h"
+#include "simulate/input/objectives.h"
 #include "simulate/input/trace.h"
 #include "simulate/model/load.h"
 #include "simulate/model/pod_model.h"
+#include "simulate/report/finding.h"
 #include "simulate/report/metrics.h"
 
 namespace simulate {
@@ -42,7 +44,8 @@ struct DrainAction {
     base::Millis timeout{0};
     base::Millis skip_after{0};
     base::Millis downtime{0};
-    std::string then;  // "keep", "uncordon", "restore", "delete" or "replace"
+    std::string then;     // "keep", "uncordon", "restore", "delete" or "replace"
+    std::string protect;  // an annotation: replicas that have it as "true" are not evicted
 };
 struct LoadAction {
     Target target;
@@ -62,6 +65,7 @@ struct NodePool {
     json::object labels;
     json::object capacity;
     json::value taints;
+    bool needs_healthy_cluster = true;  // to grow; Karpenter does not
 };
 struct TraceAction {
     std::string file;
@@ -88,7 +92,8 @@ struct Scenario {
     std::optional<std::chrono::system_clock::time_point> start;
     base::Millis duration{0};
     base::Millis warm_up = std::chrono::minutes(5);
-    bool runs_until_steady = false;  // beyond `duration`, and until its steps have finished
+    // Of a check. It runs beyond `duration`, until its steps have finished and it is steady.
+    bool is_trial = false;
     PodSettings pods;
     // Paths.
     std::vector<std::string> cluster;
@@ -99,10 +104,17 @@ struct Scenario {
     std::vector<Step> steps;
     std::vector<Expectation> expectations;
     std::set<Doubt> assumed;
+    Objectives objectives;
+    Baseline baseline;
+    std::set<std::string>
+        pools_of_unknown_size;  // an autoscaler that is not simulated may grow them
 };
 
+// A check and a local cluster use only its settings, so they need no duration.
+enum class ScenarioUse { kRun, kSettings };
+
 // Also reads the files of its steps. Errors name the file and the line. Blocking.
-base::Result<Scenario> read_scenario(const std::string& file);
-base::Result<Scenario> read_scenario(const Field& root);
+base::Result<Scenario> read_scenario(const std::string& file, ScenarioUse use);
+base::Result<Scenario> read_scenario(const Field& root, ScenarioUse use = ScenarioUse::kRun);
 
 }  // namespace simulate

@@ -13,6 +13,8 @@ namespace {
 // A stored object may be invalid as a new one, such as a pod with ephemeral containers. An update
 // tolerates that, but also an edited replica count or selector, which the controllers rely on.
 kinds::FieldErrors validate_stored(const api::ResourceInfo& resource, const api::Message& object) {
+    // Support bundles redact their addresses, and the model reads little more than the selector.
+    if (resource.kind == "Service") return {};
     if (resource.group != "apps") return kinds::validate_update(resource, object, object, "");
     auto errors = kinds::validate_create(resource, object);
     // Older releases allowed more in these. At worst, pods cannot be created, as in the cluster.
@@ -33,6 +35,32 @@ const api::core::PodTemplateSpec* template_in(const api::Message& object) {
     };
     (read(dynamic_cast<const Owners*>(&object)), ...);
     return out;
+}
+
+// Owners that share a UID would fight over each other's dependents without end.
+void separate_uids(std::vector<InputObject>* objects, Caveats* caveats) {
+    std::map<std::string, std::string> holders;                          // by UID
+    std::map<std::pair<std::string, std::string>, std::string> renewed;  // by UID and ID
+    for (InputObject& object : *objects) {
+        const std::string uid = object.uid();
+        const std::string id = object.kind() + " " + object.key();
+        if (uid.empty() || object.kind() == "PersistentVolumeClaim" ||
+            holders.emplace(uid, id).first->second == id)
+            continue;
+        object.metadata()["uid"] = renewed[{uid, id}] = "copied " + id;
+        caveats->note("These have the UID of another object, and get a new one", id);
+    }
+    for (InputObject& object : *objects) {
+        auto* owners = object.metadata().if_contains("ownerReferences");
+        if (owners == nullptr || !owners->is_array()) continue;
+        const std::string home = text_at(object.value, "/metadata/namespace");
+        for (auto& owner : owners->get_array()) {
+            const auto id =
+                text_at(owner, "/kind") + " " + api::key_of(home, text_at(owner, "/name"));
+            if (const auto it = renewed.find({text_at(owner, "/uid"), id}); it != renewed.end())
+                owner.at("uid") = it->second;
+        }
+    }
 }
 
 }  // namespace
@@ -56,6 +84,7 @@ base::Result<std::shared_ptr<api::Message>> decode_dumped(const api::ResourceInf
 base::Result<Dump> Dump::decode(Input input) {
     auto all = std::exchange(input.objects, {});
     Dump out{.rest = std::move(input)};
+    separate_uids(&all, &out.rest.caveats);
     for (InputObject& object : all) {
         const auto* resource = api::find_kind(text_at(object.value, "/apiVersion"), object.kind());
         if (object.uid().empty() || resource == nullptr || !is_modeled(*resource)) {
@@ -63,8 +92,16 @@ base::Result<Dump> Dump::decode(Input input) {
             continue;
         }
         const auto decoded = decode_dumped(*resource, std::exchange(object.value, nullptr));
+        if (!decoded && resource->kind == "Service") {
+            out.rest.caveats.doubt(Doubt::kUnreadable, object.origin);
+            continue;
+        }
         if (!decoded) return decoded.error().with_context(object.origin);
         out.set(*decoded);
+        out.has_pods = out.has_pods || resource->kind == "Pod";
+        for (const auto& owner : api::meta_of(**decoded).ownerreferences())
+            if (api::find_kind(owner.apiversion(), owner.kind()) == nullptr)
+                out.managers[id_of(**decoded)] = owner.kind() + " " + owner.name();
     }
     return out;
 }

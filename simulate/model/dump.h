@@ -14,12 +14,17 @@ struct Dump {
     void set(const api::ObjectPtr& object);
     // The template that a dumped pod was created from; null if the dump lacks it.
     const api::core::PodTemplateSpec* template_of(const Pod& pod) const;
+    bool may_lack_pdbs() const { return !rest.lists_pdbs && has_pods; }
 
     // What has a UID and a modeled kind, by kind and by id_of().
     Objects objects;
     std::map<std::string, api::ObjectPtr> by_id;
     // All other objects, including the manifests.
     Input rest;
+    // The custom resource that owns an object. Both are IDs.
+    std::map<std::string, std::string> managers;
+    bool has_pods = false;
+    bool lacks_nodes = false;  // so they are invented, or are those of the default cluster
 };
 
 // A dumped object in its stored version, with its defaults. InvalidArgument if it is invalid.

@@ -5,7 +5,9 @@
 #include "api/proto/storage_v1.pb.h"
 #include "api/selector.h"
 #include "api/volume_binding.h"
+#include "controllers/pod_util.h"
 #include "hollow/hollow_nodes.h"
+#include "schema/conversion/conversion.h"
 
 namespace simulate {
 namespace {
@@ -24,11 +26,26 @@ bool attaches_to_one_node(const api::core::PersistentVolume& volume, const Objec
 const std::vector<const api::ResourceInfo*>& modeled_resources() {
     static const auto kResources = [] {
         std::vector<const api::ResourceInfo*> out;
-        for (const std::string_view kind :
-             {"Namespace", "PriorityClass", "RuntimeClass", "StorageClass", "Node", "CSINode",
-              "CSIDriver", "PersistentVolume", "PersistentVolumeClaim", "Deployment", "ReplicaSet",
-              "ReplicationController", "StatefulSet", "DaemonSet", "ControllerRevision", "Job",
-              "PodDisruptionBudget", "HorizontalPodAutoscaler", "Pod"})
+        for (const std::string_view kind : {"Namespace",
+                                            "PriorityClass",
+                                            "RuntimeClass",
+                                            "StorageClass",
+                                            "Node",
+                                            "CSINode",
+                                            "CSIDriver",
+                                            "PersistentVolume",
+                                            "PersistentVolumeClaim",
+                                            "Deployment",
+                                            "ReplicaSet",
+                                            "ReplicationController",
+                                            "StatefulSet",
+                                            "DaemonSet",
+                                            "ControllerRevision",
+                                            "Job",
+                                            "PodDisruptionBudget",
+                                            "HorizontalPodAutoscaler",
+                                            "Service",
+                                            "Pod"})
             out.push_back(&api::stored_as(
                 *std::ranges::find(api::all_resources(), kind, &api::ResourceInfo::kind)));
         return out;
@@ -42,9 +59,10 @@ bool is_modeled(const api::ResourceInfo& resource) {
 }
 
 const api::ResourceInfo* modeled_resource_at(std::string_view key) {
-    const auto prefix = key.substr(0, key.find('/', std::size("/registry/")));
     const auto& all = modeled_resources();
-    const auto it = std::ranges::find(all, prefix, &api::ResourceInfo::storage_prefix);
+    const auto it = std::ranges::find_if(all, [&](const api::ResourceInfo* resource) {
+        return key.starts_with(std::string(resource->storage_prefix) + "/");
+    });
     return it == all.end() ? nullptr : *it;
 }
 
@@ -65,6 +83,19 @@ std::string workload_of(const Pod& pod) {
         owner.kind == "ReplicaSet" && owner.key.ends_with(suffix))
         owner = {"Deployment", owner.key.substr(0, owner.key.size() - suffix.size())};
     return owner.kind + " " + api::key_of(pod.metadata().namespace_(), owner.key);
+}
+
+api::ObjectPtr find_workload(const std::string& id, const Objects& objects) {
+    const auto [kind, key] = ObjectId::parse(id);
+    if (kind == "Deployment") return objects.get<api::apps::Deployment>(key);
+    if (kind == "StatefulSet") return objects.get<api::apps::StatefulSet>(key);
+    if (kind == "DaemonSet") return objects.get<api::apps::DaemonSet>(key);
+    return kind == "Pod" ? objects.get<Pod>(key) : nullptr;
+}
+
+bool is_serving(const Pod& pod, const Objects& objects) {
+    return controllers::is_active(pod) && controllers::is_ready(pod) &&
+           is_up(objects.get<Node>(pod.spec().nodename()));
 }
 
 bool is_node_agent(const Pod& pod) {

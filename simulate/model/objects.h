@@ -55,6 +55,10 @@ struct ObjectId {
 };
 // Its Deployment, or else its controller, present or absent, or else the pod itself.
 std::string workload_of(const Pod& pod);
+// The Deployment, StatefulSet, DaemonSet or Pod with that ID; otherwise null.
+api::ObjectPtr find_workload(const std::string& id, const Objects& objects);
+// Whether it is ready and not terminating, and its node is up.
+bool is_serving(const Pod& pod, const Objects& objects);
 // A DaemonSet's pod or a static one. A drain leaves it, and it does not make its node busy.
 bool is_node_agent(const Pod& pod);
 // Whether it is meant to stay available: it is neither an agent nor a Job's.

@@ -70,6 +70,7 @@ void StandIns::on_pod(const Pod& pod, bool exists) {
 base::Awaitable<void> StandIns::create(std::shared_ptr<Pod> pod) {
     for (auto pause = kReactionTime;; pause = kRetryPause) {
         if (const auto waited = co_await world_.wait(pause); !waited) co_return;
+        if (!world_.pass_webhooks(*pod, "")) continue;
         const auto created = co_await world_.admin().create<Pod>(api::copy(*pod));
         if (created || api::is_not_found(created.error()) ||
             api::is_already_exists(created.error()))

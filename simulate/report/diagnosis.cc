@@ -5,35 +5,11 @@
 #include "api/node_affinity.h"
 #include "controllers/pod_util.h"
 #include "simulate/model/nodes.h"
+#include "simulate/model/traits.h"
 #include "simulate/report/metrics.h"
 
 namespace simulate {
 namespace {
-
-struct CauseText {
-    Cause cause;
-    const char* name;
-    const char* title;
-};
-constexpr CauseText kCauses[] = {
-    {Cause::kControlPlane, "control-plane", "The control plane loses its quorum"},
-    {Cause::kLocalVolume, "local-volume", "A local volume ties the pod to its node"},
-    {Cause::kZonalVolume, "zonal-volume", "A zonal volume ties the pod to its zone"},
-    {Cause::kVolumeInUse, "volume-in-use", "Its ReadWriteOnce volume is attached to another node"},
-    {Cause::kNoRoom, "no-room", "The other nodes have no room"},
-    {Cause::kPdbBlocks, "pdb-blocks", "A PDB blocks the drain"},
-    {Cause::kTerminating, "terminating", "An evicted pod does not terminate"},
-    {Cause::kOneZone, "one-zone", "All ready replicas are in one zone"},
-    {Cause::kOneNode, "one-node", "All ready replicas are on one node"},
-    {Cause::kNoPdb, "no-pdb", "No PDB keeps a replica ready during the drain"},
-    {Cause::kOneReplica, "one-replica", "There is only one replica"},
-    {Cause::kNoController, "no-controller", "No controller replaces the pod"},
-    {Cause::kUnschedulable, "unschedulable", "A pod fits on no node even before a failure"},
-    {Cause::kConstraints, "constraints", "Scheduling constraints exclude all other nodes"},
-    {Cause::kPreempted, "preempted", "Pods of a higher priority preempt all replicas"},
-    {Cause::kNotCreated, "not-created", "Its controller does not create all pods"},
-    {Cause::kOther, "other", "Its pods are all removed, or do not become ready"},
-};
 
 bool is_usable(const NodePtr& node) {
     return is_up(node) && !node->spec().unschedulable();
@@ -46,13 +22,14 @@ bool lacks_room(const Pod& pod) {
 
 }  // namespace
 
-Cause cause_named(std::string_view name) {
-    const auto* found = std::ranges::find(kCauses, name, &CauseText::name);
-    CHECK(found != std::end(kCauses));
-    return found->cause;
-}
-
-Diagnosis::Diagnosis(World& world, Health& health) : world_(world), health_(health) {
+Diagnosis::Diagnosis(World& world, Health& health, PodGroups groups, const Scenario& setup,
+                     const Dump& dump)
+    : world_(world),
+      health_(health),
+      setup_(setup),
+      dump_(dump),
+      groups_(std::move(groups)),
+      floors_(world.mirror(), health, groups_.all) {
     health.start(std::bind_front(&Diagnosis::on_down, this));
     for (const PodPtr& pod : world.mirror().unschedulable_pods())
         if (const auto it = health.workloads().find(workload_of(*pod));
@@ -64,27 +41,14 @@ Diagnosis::Diagnosis(World& world, Health& health) : world_(world), health_(heal
 void Diagnosis::on_down(const Health::Workload& workload, const Pod& last) {
     const Mirror& mirror = world_.mirror();
     const std::string id = workload_of(last);
-    const auto cause = [&] {
-        if (id == id_of(last)) return Cause::kNoController;
-        if (disruption_of(last) == "PreemptionByScheduler") return Cause::kPreempted;
-        if (workload.desired == 1) return Cause::kOneReplica;
-        if (disruption_of(last) == "EvictionByEvictionAPI") return Cause::kNoPdb;
-        if (is_up(mirror.node(last.spec().nodename()))) return Cause::kOther;
-        std::set<std::string> nodes;
-        std::set<std::string> zones;
-        for (const auto& [key, pod] : mirror.pods_of(id)) {
-            if (!controllers::is_ready(*pod)) continue;
-            nodes.insert(pod->spec().nodename());
-            if (const NodePtr node = mirror.node(pod->spec().nodename()))
-                zones.insert(zone_of(*node));
-        }
-        if (nodes.size() == 1) return Cause::kOneNode;
-        return zones.size() == 1 && !zones.contains("") ? Cause::kOneZone : Cause::kOther;
-    };
-    outage_causes_[id].insert(cause());
+    std::vector<PodPtr> pods;
+    for (const auto& [key, pod] : mirror.pods_of(id))
+        pods.push_back(pod);
+    outage_causes_[id].insert(cause_of_loss(last, pods, workload.desired, mirror));
+    last_pods_[id] = api::copy(last);
     // With all nodes down, no pod is evicted, so none will show that it lacks a node.
     if (const auto nodes = mirror.objects().all<Node>(); nodes.size() == 1 && !is_up(nodes[0])) {
-        outage_causes_[id].insert(Cause::kNoRoom);
+        wait_causes_[id].insert(Cause::kNoRoom);
         nodes_needed_[{pool_of(*nodes[0]), zone_of(*nodes[0])}] = 1;
     }
 }
@@ -117,6 +81,7 @@ bool Diagnosis::lacks_volume(const std::string& id) {
 }
 
 void Diagnosis::doubt_timing() {
+    constexpr std::chrono::minutes kSlowStart{5};
     for (const auto& [id, workload] : health_.workloads()) {
         const auto& pods = world_.mirror().pods_of(id);
         if (workload.went_down || pods.empty() ||
@@ -124,8 +89,11 @@ void Diagnosis::doubt_timing() {
             continue;
         const bool has_margin = world_.pod_model().knows_start(id) &&
                                 workload.fewest_ready > std::max(2, workload.ready_at_start / 2);
+        const auto tolerated =
+            groups_.objectives[id].max_downtime.value_or(setup_.objectives.tolerated_downtime);
+        if (tolerated >= kSlowStart) continue;
         if (!has_margin && pdbs_of(*pods.begin()->second, world_.mirror().objects()).empty())
-            world_.caveats().doubt(Doubt::kTiming, id);
+            world_.caveats().doubt(Doubt::kTiming, id, id);
     }
 }
 
@@ -176,7 +144,7 @@ void Diagnosis::explain_waits(std::vector<PodPtr> pods) {
         nodes_needed_[key] = std::max(nodes_needed_[key], group++->added.size());
 }
 
-void Diagnosis::note_blocked(const Pod& pod) {
+void Diagnosis::note_blocked(const Pod& pod, bool is_protected) {
     const std::string id = workload_of(pod);
     if (blockers_.insert(id).second) waiting_.clear();
     look();
@@ -184,68 +152,109 @@ void Diagnosis::note_blocked(const Pod& pod) {
     const auto is_replacement = [&](const PodPtr& other) { return workload_of(*other) == id; };
     if (api::is_deleting(pod))
         wait_causes_[id].insert(Cause::kTerminating);
-    else if (!lacks_volume(id) && std::ranges::none_of(waiting_, is_replacement))
+    else if (is_protected)
+        wait_causes_[id].insert(Cause::kProtected);
+    else if (!lacks_volume(id) && !is_rejected(id) &&
+             std::ranges::none_of(waiting_, is_replacement))
         wait_causes_[id].insert(Cause::kPdbBlocks);
 }
 
-std::set<Cause> Diagnosis::causes_of(const std::string& id, const Health::Workload& workload) {
-    lacks_volume(id);
-    std::set<Cause> out = wait_causes_[id];
-    // While nodes are down, a replica may wait for them by design, as a StatefulSet's does.
-    const bool is_short = workload.is_short() || workload.missing() > 0;
-    const bool is_excused = hit_by_failure_.contains(id) && !out.contains(Cause::kNoRoom);
-    if (!workload.went_down && !blockers_.contains(id) && (!is_short || is_excused)) return {};
-    if (!out.contains(Cause::kLocalVolume) && !out.contains(Cause::kZonalVolume))
-        out.merge(outage_causes_[id]);
-    if (out.contains(Cause::kNoRoom)) {
-        out.erase(Cause::kPreempted);
-        out.erase(Cause::kConstraints);
-    }
-    if (out.empty())
-        out.insert(std::ssize(workload.active) < workload.desired ? Cause::kNotCreated
-                                                                  : Cause::kOther);
+bool Diagnosis::is_rejected(const std::string& id) {
+    const auto* rejection = world_.rejection_of(id);
+    if (rejection != nullptr)
+        wait_causes_[id].insert(rejection->is_by_webhook ? Cause::kWebhook : Cause::kNotCreated);
+    return rejection != nullptr;
+}
+
+bool Diagnosis::is_judged(const std::string& id) {
+    return setup_.objectives.covers(id) && !groups_.objectives[id].is_ignored;
+}
+
+std::set<Doubt> Diagnosis::doubts_about(const Incident& incident) {
+    auto out = world_.caveats().doubts_about(incident.workload);
+    if (dump_.may_lack_pdbs()) out.insert(Doubt::kPdbs);
+    if (dump_.lacks_nodes) out.insert(Doubt::kNodes);
+    // OpenShift's operators recreate their guard pods, which have no owner.
+    if (incident.is_of_platform && incident.workload.starts_with("Pod "))
+        out.insert(Doubt::kOperators);
+    for (const auto& [key, count] : nodes_needed_)
+        if (count > 0 && setup_.pools_of_unknown_size.contains(key.first))
+            out.insert(Doubt::kAutoscaler);
+    for (const auto& [key, pod] : world_.mirror().pods_of(incident.workload))
+        if (const NodePtr node = world_.mirror().node(pod->spec().nodename());
+            node != nullptr && setup_.pools_of_unknown_size.contains(pool_of(*node)))
+            out.insert(Doubt::kAutoscaler);
     return out;
 }
 
-void Diagnosis::report(json::object* run) {
-    const auto row = [](const std::string& name, double down, bool recovers, bool blocks) {
-        return json::object{
-            {"name", name}, {"downSeconds", down}, {"recovers", recovers}, {"blocksDrain", blocks}};
-    };
-    std::map<Cause, std::multimap<double, json::object, std::greater<>>> found;
-    const double outage = to_seconds(world_.control_plane_downtime());
-    if (outage > 0)
-        found[Cause::kControlPlane].emplace(
-            outage, row("control plane", outage, world_.has_control_plane(), false));
-    int affected = 0;
-    for (const auto& [id, workload] : health_.workloads()) {
-        const auto causes = causes_of(id, workload);
-        const double down =
-            workload.went_down ? health_.seconds_in(Health::State::kDown, workload) : 0;
-        const bool recovers = workload.went_down ? workload.ready() > 0 : !workload.is_short();
-        affected += causes.empty() ? 0 : 1;
-        for (const Cause cause : causes)
-            found[cause].emplace(down, row(id, down, recovers, blockers_.contains(id)));
+Incident Diagnosis::incident_of(const std::string& id) {
+    Incident out{.workload = id,
+                 .pod = last_pods_[id],
+                 .groups = floors_.of(id),
+                 .losses = outage_causes_[id],
+                 .objective = groups_.objectives[id],
+                 .blocks_drain = blockers_.contains(id)};
+    if (id == kControlPlaneId) {
+        out.losses = {Cause::kControlPlane};
+        out.down_seconds = to_seconds(world_.control_plane_downtime());
+        out.went_down = out.down_seconds > 0;
+        out.is_down = !world_.has_control_plane();
+        return out;
     }
-    for (const std::string& id : blockers_)
-        if (!health_.workloads().contains(id))
-            for (const Cause cause : wait_causes_[id])
-                found[cause].emplace(0, row(id, 0, true, true));
-    auto& causes = (*run)["causes"].emplace_array();
-    for (const CauseText& text : kCauses) {
-        json::array rows;
-        for (auto& [down, one] : found[text.cause])
-            rows.push_back(std::move(one));
-        if (!rows.empty())
-            causes.push_back({{"cause", text.name}, {"title", text.title}, {"workloads", rows}});
-    }
+    out.lacks_control_plane = !world_.has_control_plane();
+    if (const auto& pods = world_.mirror().pods_of(id); !pods.empty())
+        out.pod = pods.begin()->second;
+    const auto owner = find_workload(id, world_.mirror().objects());
+    out.is_of_platform = (owner && is_of_platform(*owner)) || (out.pod && is_of_platform(*out.pod));
+    lacks_volume(id);
+    if (is_rejected(id)) out.rejection = world_.rejection_of(id)->message;
+    out.waits = wait_causes_[id];
+    out.doubts = doubts_about(out);
+    if (!health_.workloads().contains(id)) return out;
+    const Health::Workload& workload = health_.workloads().at(id);
+    out.went_down = workload.went_down;
+    if (out.went_down) out.down_seconds = health_.seconds_in(Health::State::kDown, workload);
+    out.is_down = workload.ready() == 0;
+    out.has_served = workload.ready_at_start > 0;
+    out.is_singleton = workload.desired == 1;
+    const bool lacks_pods = workload.is_short() || workload.missing() > 0;
+    // An autoscaler has made room.
+    if (!lacks_pods && !out.blocks_drain && health_.disturbed().contains(kNewNodes))
+        out.waits.erase(Cause::kNoRoom);
+    // While nodes are down, a replica may wait for them by design, as a StatefulSet's does.
+    out.is_short =
+        lacks_pods && (!hit_by_failure_.contains(id) || out.waits.contains(Cause::kNoRoom) ||
+                       out.waits.contains(Cause::kWebhook));
+    if (out.is_short && out.waits.empty() && out.losses.empty() &&
+        std::ssize(workload.active) < workload.desired)
+        out.waits = {Cause::kNotCreated};
+    return out;
+}
+
+std::vector<Finding> Diagnosis::report(json::object* run) {
+    std::set<std::string> ids = blockers_;
+    ids.insert(kControlPlaneId);
+    for (const auto& [id, workload] : health_.workloads())
+        ids.insert(id);
+    for (const auto& [id, records] : floors_.by_workload())
+        ids.insert(id);
+    std::vector<Finding> out;
+    std::set<std::string> affected;
+    for (const std::string& id : ids)
+        for (Finding& finding : assess(incident_of(id), setup_)) {
+            if (finding.counts() && !finding.doubt && id != kControlPlaneId) affected.insert(id);
+            out.push_back(std::move(finding));
+        }
+    std::ranges::stable_sort(out, {}, &Finding::rank);
+    (*run)["causes"] = causes_json(out);
     auto& needed = (*run)["nodesNeeded"].emplace_array();
     for (const auto& [key, count] : nodes_needed_)
-        if (count > 0 && !found[Cause::kNoRoom].empty())
+        if (count > 0 && std::ranges::count(out, Cause::kNoRoom, &Finding::cause) > 0)
             needed.push_back({{"pool", key.first}, {"zone", key.second}, {"count", count}});
     auto& summary = run->at("summary").as_object();
-    summary["affectedWorkloads"] = affected;
-    summary["controlPlaneDownSeconds"] = outage;
+    summary["affectedWorkloads"] = affected.size();
+    summary["controlPlaneDownSeconds"] = to_seconds(world_.control_plane_downtime());
+    return out;
 }
 
 }  // namespace simulate

@@ -1,47 +1,28 @@
 #pragma once
 // Diagnosis: why workloads go down, do not recover, or block a drain.
 
-#include "simulate/report/health.h"
+#include "simulate/report/assessment.h"
 #include "simulate/world.h"
 
 namespace simulate {
 
-// In the order of the report.
-enum class Cause {
-    kControlPlane,
-    kLocalVolume,
-    kZonalVolume,
-    kVolumeInUse,
-    kNoRoom,
-    kPdbBlocks,
-    kTerminating,
-    kOneZone,
-    kOneNode,
-    kNoPdb,
-    kOneReplica,
-    kNoController,
-    kUnschedulable,
-    kConstraints,
-    kPreempted,
-    kNotCreated,
-    kOther,
-};
-// By the "cause" of a row of the report. CHECKs that it is one.
-Cause cause_named(std::string_view name);
-
 class Diagnosis {
   public:
-    // Starts `health`. Both outlive it.
-    Diagnosis(World& world, Health& health);
+    // Starts `health`. The references outlive it.
+    Diagnosis(World& world, Health& health, PodGroups groups, const Scenario& setup,
+              const Dump& dump);
 
     // Examines the pods that are waiting now.
     void look();
     // A drain has failed to evict it.
-    void note_blocked(const Pod& pod);
+    void note_blocked(const Pod& pod, bool is_protected);
     // Doubts the workloads that have survived a drain only by its pace and order.
     void doubt_timing();
-    // Adds "causes" and "nodesNeeded" to the report of a run, after Health::report().
-    void report(json::object* run);
+    // Whether a finding of that workload could affect the verdict.
+    bool is_judged(const std::string& id);
+    // Adds "causes" and "nodesNeeded" to the report of a run, after Health::report(). Returns the
+    // findings, the most serious first.
+    std::vector<Finding> report(json::object* run);
 
   private:
     void on_down(const Health::Workload& workload, const Pod& last);
@@ -50,10 +31,17 @@ class Diagnosis {
     // The same if a pod of the workload waits for a volume that another node holds.
     bool lacks_volume(const std::string& id);
     void explain_waits(std::vector<PodPtr> pods);
-    std::set<Cause> causes_of(const std::string& id, const Health::Workload& workload);
+    // The same if admission rejects its pods, or their eviction.
+    bool is_rejected(const std::string& id);
+    Incident incident_of(const std::string& id);
+    std::set<Doubt> doubts_about(const Incident& incident);
 
     World& world_;
     const Health& health_;
+    const Scenario& setup_;
+    const Dump& dump_;
+    PodGroups groups_;
+    Floors floors_;
     std::set<std::string> waiting_at_start_;  // UIDs
     std::set<std::string> never_scheduled_;   // UIDs of other pods that were waiting then
     std::vector<PodPtr> waiting_;             // at the last look
@@ -61,6 +49,7 @@ class Diagnosis {
     // By workload.
     std::map<std::string, std::set<Cause>> outage_causes_;
     std::map<std::string, std::set<Cause>> wait_causes_;
+    std::map<std::string, PodPtr> last_pods_;
     std::set<std::string> blockers_;
     std::set<std::string> hit_by_failure_;
     std::map<std::pair<std::string, std::string>, std::size_t> nodes_needed_;  // by pool and zone

@@ -9,9 +9,10 @@
 
 namespace simulate {
 
-std::string text_report(const json::object& report);
+// That of a check fits one screen, unless it `shows_all`.
+std::string text_report(const json::object& report, bool shows_all = false);
 // A summary in GitHub's dialect. Whatever comes from the input is in code spans.
-std::string markdown_report(const json::object& report);
+std::string markdown_report(const json::object& report, bool shows_all);
 std::string json_report(json::object report);
 // A page that loads nothing else.
 std::string html_report(const json::object& report);

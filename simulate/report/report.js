@@ -166,14 +166,15 @@ const abridged = names => names.length <= 3 ? names.join(', ')
   : html('details', {}, html('summary', {}, `${names.slice(0, 2).join(', ')} and ${names.length - 2} more`), names.slice(2).join(', '));
 
 const effect = row => [
-  row.downSeconds ? (row.recovers ? `down for ${duration(row.downSeconds)}` : 'stays down') : !row.recovers && 'stays degraded',
-  row.blocksDrain && 'blocks the drain'].filter(Boolean).join(', ');
+  row.downSeconds && row.fewestReady ? `${row.fewestReady} of ${row.floor} needed pods ${row.recovers ? `for ${duration(row.downSeconds)}` : 'to the end'}`
+    : row.downSeconds ? (row.recovers ? `down for ${duration(row.downSeconds)}` : 'stays down') : !row.recovers && 'stays degraded',
+  row.blocksDrain && 'blocks the drain', row.losesData && 'loses its local data', row.assumption && `assumes ${row.assumption}`].filter(Boolean).join(', ');
 
 // The answer of a run, a check or a size search. A baseline of an earlier release has none.
 function lead(part) {
   if (!part?.answer) return null;
   const findings = (part.causes ?? []).filter(group => !group.followUp)
-    .flatMap(group => group.workloads.map(row => ({...row, why: group.title, rank: Math.round(row.downSeconds)})));
+    .flatMap(group => group.workloads.map(row => ({...row, why: group.title, rank: part.coverage ? 0 : Math.round(row.downSeconds)})));
   const lines = [
     grouped(descending(findings, 'rank'), row => row.name).slice(0, 3).map(rows => rows[0])
       .map(row => [html('b', {}, row.name), ' ', styled('bad', effect(row)), `. ${row.why}.`]),
@@ -181,17 +182,24 @@ function lead(part) {
       `${row.expect} (${row.implied ? 'implied; ' : ''}${row.lacks ? `the run has no ${row.lacks}` : `${row.metric} is ${row.value}`})`]),
     (part.leftOut ?? []).filter(row => row.decisive?.length)
       .map(row => [styled('unsure', 'Could change the outcome. '), `${row.why}: `, abridged(row.decisive)]),
+    part.premises ?? [],
+    part.coverage ? [`Tried: each pool's upgrade, ${part.coverage.zonesTried} zones, and ${part.coverage.nodesTried} of ${part.coverage.nodes} nodes one at a time.`] : [],
     part.cured ? [['With the cures below: ', badge(part.cured.verdict), part.cured.answer]] : [],
   ].flat();
   return [html('div', {class: 'answer'}, badge(part.verdict), part.answer),
     lines.length ? html('ul', {}, lines.map(line => html('li', {}, line))) : []];
 }
 
+const subject = row => [row.name, row.group !== row.name && row.group, row.managedBy && `Managed by ${row.managedBy}`,
+  row.known && 'In the baseline', row.detail].filter(Boolean).join('\n');
+const patches = commands => commands.length ? html('details', {}, html('summary', {}, 'Patches'), html('pre', {}, commands.join('\n'))) : [];
+
 const causes = part => (part.causes ?? []).map(group => card(
   titled(group.title + (group.followUp ? ', after the other cures' : ''), part), [
-    group.cure ? html('div', {class: 'cure'}, styled(group.outcome === 'verified' ? 'good' : 'unsure', `Cure (${group.outcome}): `), group.cure) : [],
+    group.cure ? html('div', {class: 'cure'}, styled(group.outcome === 'verified' ? 'good' : 'unsure', group.outcome === 'no safe cure' ? 'No safe cure: ' : `Cure (${group.outcome}): `), group.cure) : [],
     table(['Workload', 'Effect', ...group.cure ? ['Worst trial'] : []], group.workloads,
-      row => [row.name, effect(row), ...(row.trials ?? []).slice(0, 1)], 5)]));
+      row => [subject(row), effect(row), ...(row.trials ?? []).slice(0, 1)], 5),
+    patches(group.workloads.flatMap(row => row.commands ?? []))]));
 
 // One bar for each workload and run.
 function healthBars() {
@@ -294,6 +302,7 @@ function checkPage() {
   choice.onchange();
   return [card('', lead(report.check)),
     section('Causes', 'A cure is verified if its workloads have no finding when all trials run again with all cures.', columns(causes(report.check))),
+    section('Notes', 'These do not affect the verdict.', columns(causes({causes: report.check.notes}))),
     section('Trial', choice, content)];
 }
 

@@ -6,6 +6,7 @@
 
 #include "api/codec/json.h"
 #include "simulate/input/input.h"
+#include "simulate/report/finding.h"
 #include "simulate/report/report.h"
 
 namespace simulate {
@@ -15,6 +16,8 @@ using Lines = std::vector<std::string>;
 
 // Of each list, so many entries are shown.
 constexpr std::size_t kShown = 5;
+constexpr std::size_t kScreenRows = 40;
+constexpr std::size_t kScreenColumns = 120;
 
 std::string plain(const json::value& value) {
     return printable(value.is_string() ? std::string(value.get_string()) : api::json_text(value));
@@ -32,23 +35,28 @@ Lines first_of(Lines lines, std::size_t most = kShown) {
     return lines;
 }
 
+std::size_t screen_rows(std::string_view text) {
+    std::size_t rows = 0;
+    for (std::size_t column = 0; const char c : text)
+        if (c == '\n' || ++column == kScreenColumns) ++rows, column = 0;
+    return rows;
+}
+
 class Summary {
   public:
-    explicit Summary(bool is_markdown) : is_markdown_(is_markdown) {}
+    Summary(bool is_markdown, bool shows_all) : is_markdown_(is_markdown), shows_all_(shows_all) {}
 
     std::string write(const json::object& report) {
         const json::array& runs = report.at("runs").as_array();
         if (const auto* check = report.if_contains("check")) {
-            lead(*check, "");
-            if (const auto* cured = check->as_object().if_contains("cured"))
-                section("With these cures", {verdict_of(*cured) + plain(cured->at("answer"))});
-            list("Trials", runs, 4 * kShown, [&](const json::value& run) {
-                const bool is_unexplained =
-                    run.at("verdict") == "FAIL" && rows_of(run, "causes").empty();
-                return fmt::format("{}  {}{}", plain(run.at("verdict")), name(run.at("name")),
-                                   is_unexplained ? ": " + plain(run.at("answer")) : "");
-            });
-            if (!is_markdown_) notes(*check);
+            most_rows_ = shows_all_ ? INT32_MAX : is_markdown_ ? kShown : 2;
+            most_names_ = shows_all_ ? INT32_MAX : 1;
+            if (!shows_all_) most_groups_ = 2 * kShown;
+            do {
+                out_.clear();
+                write_check(*check, runs);
+            } while (!shows_all_ && !is_markdown_ && screen_rows(out_) > kScreenRows &&
+                     --most_groups_ > 0);
             return out_;
         }
         if (const auto* size = report.if_contains("size")) lead(*size, "");
@@ -61,6 +69,62 @@ class Summary {
     }
 
   private:
+    void write_check(const json::value& check, const json::array& runs) {
+        lead(check, "");
+        if (const auto* cured = check.as_object().if_contains("cured")) {
+            const auto nodes = cured->at("nodesAdded").to_number<int>();
+            section("With these cures" + (nodes > 0 ? ", which add " + counted(nodes, "node") : ""),
+                    {verdict_of(*cured) + plain(cured->at("answer"))});
+        }
+        section("Scope", scope(check));
+        list("Trials", runs, most_rows_, [&](const json::value& run) {
+            const bool is_unexplained =
+                run.at("verdict") == "FAIL" && rows_of(check, "causes").empty();
+            if (!shows_all_ && !is_unexplained) return std::string();
+            return fmt::format("{}  {}{}", plain(run.at("verdict")), name(run.at("name")),
+                               is_unexplained ? ": " + plain(run.at("answer")) : "");
+        });
+        if (!shows_all_) return;
+        for (const auto& group : rows_of(check, "notes"))
+            list("Note: " + plain(group.at("title")), rows_of(group, "workloads"), most_rows_,
+                 [&](const json::value& row) { return finding(group, row); });
+        most_names_ = kShown;
+        notes(check);
+    }
+
+    // What a check has tried, and what does not affect its verdict.
+    Lines scope(const json::value& check) const {
+        const auto count = [&](const char* key) {
+            return check.at("coverage").at(key).to_number<int>();
+        };
+        Lines out{fmt::format("{}. Tried: each pool's upgrade, {}, and {}{} of {} one at a time.",
+                              counted(count("workloads"), "workload"),
+                              counted(count("zonesTried"), "zone"),
+                              count("nodesTried") < count("nodes") ? "a sample of " : "",
+                              count("nodesTried"), counted(count("nodes"), "node"))};
+        Lines premises;
+        for (const auto& premise : rows_of(check, "premises"))
+            premises.push_back(plain(premise));
+        if (!premises.empty())
+            out.push_back(fmt::format("{}", fmt::join(first_of(premises, most_rows_), " ")));
+        if (!rows_of(check, "unaffected").empty())
+            out.push_back("Services that stay up: " +
+                          names(rows_of(check, "unaffected"), most_rows_));
+        std::map<std::string, std::set<std::string>> excused;
+        for (const Finding& note : findings_in(check.at("notes")))
+            excused[note.is_known ? "in the baseline" : note.detail].insert(note.workload);
+        Lines reasons;
+        for (const auto& [why, workloads] : excused)
+            reasons.push_back(fmt::format("{} ({})", why, workloads.size()));
+        if (!reasons.empty()) out.push_back(fmt::format("Notes: {}.", fmt::join(reasons, "; ")));
+        for (const auto& row : rows_of(check, "leftOut"))
+            if (text_at(row, "/why") == kInvalidOmitted) out.push_back(caveat(row, "names"));
+        if (!shows_all_)
+            out.emplace_back(
+                "--all prints all findings and notes, the patches, and what was left out.");
+        return out;
+    }
+
     // For text from the input. A code span also keeps it from becoming a link or a mention.
     std::string name(const json::value& value) const {
         std::string text = plain(value);
@@ -93,26 +157,58 @@ class Summary {
         section(title, first_of(std::move(lines), most));
     }
 
-    std::string caveat(const json::value& row, std::string_view field) const {
-        Lines names;
-        for (const auto& one : rows_of(row, field))
-            names.push_back(name(one));
-        return fmt::format("{}: {}", plain(row.at("why")), fmt::join(first_of(names, 3), ", "));
+    std::string names(const json::array& values, std::size_t most) const {
+        Lines all;
+        for (const auto& one : values)
+            all.push_back(name(one));
+        return fmt::format("{}", fmt::join(first_of(all, most), ", "));
     }
 
-    std::string finding(const json::value& row) const {
-        const bool recovers = row.at("recovers").as_bool();
+    std::string caveat(const json::value& row, std::string_view field) const {
+        return plain(row.at("why")) + ": " + names(rows_of(row, field), most_names_);
+    }
+
+    std::string finding(const json::value& group, const json::value& row) const {
+        constexpr const char* kClients[] = {"", "DNS", "webhook", "exposed", "", ""};
+        const Finding one = Finding::from_json(group.at("cause"), row);
+        const std::string time = duration_text(one.down_seconds);
         Lines effects;
-        if (row.at("downSeconds").to_number<double>() > 0)
-            effects.push_back(recovers ? "is down for " + time_of(row.at("downSeconds"))
-                                       : "stays down");
-        else if (!recovers)
+        if (one.down_seconds > 0 && one.fewest_ready > 0)
+            effects.push_back(fmt::format("{} {} of {} needed pods{}",
+                                          one.recovers ? "has" : "stays at", one.fewest_ready,
+                                          one.floor, one.recovers ? " for " + time : ""));
+        else if (one.down_seconds > 0)
+            effects.push_back(one.recovers ? "is down for " + time : "stays down");
+        else if (!one.recovers)
             effects.emplace_back("stays degraded");
-        if (row.at("blocksDrain").as_bool()) effects.emplace_back("blocks the drain");
+        if (one.loses_data) effects.emplace_back("loses its local data");
+        if (one.blocks_drain) effects.emplace_back("blocks the drain");
         std::string out = fmt::format("{} {}", name(row.at("name")), fmt::join(effects, " and "));
         const auto& trials = rows_of(row, "trials");
         if (!trials.empty()) out += " if " + name(trials[0]);
-        if (trials.size() > 1) out += " (and in " + counted(trials.size() - 1, "more trial") + ")";
+        Lines remarks{kClients[static_cast<int>(one.effect)]};
+        // A Service or PDB usually has the name of its workload.
+        if (!one.group.empty() && !one.workload.ends_with(one.group.substr(one.group.find(' '))))
+            remarks.push_back(name(row.at("group")));
+        if (!text_at(row, "/managedBy").empty())
+            remarks.push_back("managed by " + name(row.at("managedBy")));
+        if (one.doubt) remarks.push_back(fmt::format("assumes {}", doubt_name(*one.doubt)));
+        if (one.is_known) remarks.emplace_back("in the baseline");
+        if (!one.detail.empty()) remarks.push_back(name(row.at("detail")));
+        std::erase(remarks, "");
+        return remarks.empty() ? out : fmt::format("{} ({})", out, fmt::join(remarks, "; "));
+    }
+
+    Lines cure(const json::value& group) const {
+        const std::string outcome = plain(group.at("outcome"));
+        Lines out{fmt::format("  {}: {}",
+                              outcome == "no safe cure" ? "No safe cure" : "Cure (" + outcome + ")",
+                              name(group.at("cure")))};
+        const auto& rows = rows_of(group, "workloads");
+        for (std::size_t i = 0; (shows_all_ || is_markdown_) && i < rows.size() && i < most_rows_;
+             ++i)
+            for (const auto& command : rows_of(rows[i], "commands"))
+                out.push_back("    " + name(command));
         return out;
     }
 
@@ -120,7 +216,12 @@ class Summary {
     void causes(const json::value& part) {
         std::string title;
         Lines lines;
-        for (const auto& group : rows_of(part, "causes")) {
+        std::size_t hidden = 0;
+        for (std::size_t shown = 0; const auto& group : rows_of(part, "causes")) {
+            if (++shown > most_groups_) {
+                hidden += rows_of(group, "workloads").size();
+                continue;
+            }
             const bool has_cure = group.as_object().contains("cure");
             const bool is_follow_up = has_cure && group.at("followUp") == true;
             if (auto next =
@@ -129,13 +230,12 @@ class Summary {
                 section(std::exchange(title, next), std::exchange(lines, {}));
             Lines rows;
             for (const auto& row : rows_of(group, "workloads"))
-                rows.push_back(finding(row));
-            std::ranges::move(first_of(std::move(rows)), std::back_inserter(lines));
-            if (has_cure)
-                lines.push_back(fmt::format("  Cure ({}): {}", plain(group.at("outcome")),
-                                            name(group.at("cure"))));
+                rows.push_back(finding(group, row));
+            std::ranges::move(first_of(std::move(rows), most_rows_), std::back_inserter(lines));
+            if (has_cure) std::ranges::move(cure(group), std::back_inserter(lines));
         }
         section(title, lines);
+        if (hidden > 0) out_ += fmt::format("\nAnd {}.\n", counted(hidden, "more finding"));
     }
 
     void lead(const json::value& part, const std::string& prefix) {
@@ -144,10 +244,13 @@ class Summary {
         list("Expectations", rows_of(part, "expectations"), INT32_MAX, [&](const json::value& row) {
             const std::string lacks = text_at(row, "/lacks");
             return fmt::format(
-                "{}  {} ({}{})", row.at("holds").as_bool() ? "PASS" : "FAIL",
+                "{}  {} ({}{}{})", row.at("holds").as_bool() ? "PASS" : "FAIL",
                 name(row.at("expect")), row.as_object().contains("implied") ? "implied; " : "",
                 lacks.empty() ? plain(row.at("metric")) + " is " + plain(row.at("value"))
-                              : "the run has no " + printable(lacks));
+                              : "the run has no " + printable(lacks),
+                row.at("holds") == false && row.as_object().contains("trial")
+                    ? " if " + name(row.at("trial"))
+                    : "");
         });
         causes(part);
         list("Assumptions that could change the outcome", rows_of(part, "leftOut"), INT32_MAX,
@@ -250,17 +353,21 @@ class Summary {
     }
 
     const bool is_markdown_;
+    const bool shows_all_;
+    std::size_t most_groups_ = SIZE_MAX;
+    std::size_t most_rows_ = kShown;
+    std::size_t most_names_ = 3;
     std::string out_;
 };
 
 }  // namespace
 
-std::string text_report(const json::object& report) {
-    return Summary(false).write(report);
+std::string text_report(const json::object& report, bool shows_all) {
+    return Summary(false, shows_all).write(report);
 }
 
-std::string markdown_report(const json::object& report) {
-    return Summary(true).write(report);
+std::string markdown_report(const json::object& report, bool shows_all) {
+    return Summary(true, shows_all).write(report);
 }
 
 }  // namespace simulate

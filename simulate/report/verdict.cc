@@ -10,8 +10,11 @@
 namespace simulate {
 namespace {
 
+constexpr const char* kVerdictNames[] = {"FAIL", "INCONCLUSIVE", "PASS"};
+
 // Other metrics do not show these losses, so each is expected to be 0 unless the user allows it.
-void add_implied(const json::object& run, std::vector<Expectation>* expectations) {
+void add_implied(const json::object& run, const Evidence& evidence,
+                 std::vector<Expectation>* expectations) {
     const auto has = [&](std::string_view metric) {
         return std::ranges::count(*expectations, metric, &Expectation::metric) > 0;
     };
@@ -20,6 +23,14 @@ void add_implied(const json::object& run, std::vector<Expectation>* expectations
     for (const auto& step : run.at("steps").as_array())
         if (step.at("started").is_null() || !rows_of(step, "blocked").empty())
             names.push_back("steps-finish");
+    if (evidence.is_trial) {
+        names = {"steps-finish"};
+        for (const Finding& finding : evidence.findings)
+            if (finding.blocks_drain || finding.cause == Cause::kControlPlane) names.clear();
+        for (const Finding& finding : evidence.findings)
+            if (finding.cause == Cause::kControlPlane && finding.counts())
+                names = {"control-plane-available"};
+    }
     for (const char* name : names) {
         const Expectation implied = Expectation::parse(name).value();
         if (!has(implied.metric) && !(implied.metric == "missingPods" && has("affectedWorkloads")))
@@ -57,17 +68,17 @@ std::string answer_of(const json::object& run) {
 
 }  // namespace
 
-void judge(std::vector<Expectation> expectations, const std::set<std::string>& subjects,
-           json::object* run) {
+void judge(std::vector<Expectation> expectations, const Evidence& evidence, json::object* run) {
     const std::size_t stated = expectations.size();
-    if (stated > 0) add_implied(*run, &expectations);
+    if (stated > 0) add_implied(*run, evidence, &expectations);
     json::array rows;
     bool all_hold = true;
     for (std::size_t i = 0; i < expectations.size(); ++i) {
         const Expectation& expected = expectations[i];
         const auto value = run->at("summary").at(expected.metric).to_number<double>();
         const char* subject = std::ranges::find(kMetrics, expected.metric, &Metric::name)->subject;
-        const bool is_vacuous = i < stated && subject != nullptr && !subjects.contains(subject);
+        const bool is_vacuous =
+            i < stated && subject != nullptr && !evidence.subjects.contains(subject);
         const bool holds = expected.holds_for(value) && !is_vacuous;
         if (holds && i >= stated) continue;
         all_hold = all_hold && holds;
@@ -78,13 +89,12 @@ void judge(std::vector<Expectation> expectations, const std::set<std::string>& s
         if (is_vacuous) rows.back().as_object()["lacks"] = subject;
         if (i >= stated) rows.back().as_object()["implied"] = true;
     }
-    const bool is_doubtful =
-        std::ranges::any_of(run->at("leftOut").as_array(),
-                            [](const auto& row) { return !rows_of(row, "decisive").empty(); });
-    const char* verdict = !all_hold ? kFail : is_doubtful ? kInconclusive : kPass;
+    const Verdict verdict = !all_hold              ? Verdict::kFail
+                            : evidence.is_doubtful ? Verdict::kInconclusive
+                                                   : Verdict::kPass;
     (*run)["expectations"] = std::move(rows);
-    (*run)["passed"] = stated == 0 || (all_hold && !is_doubtful);
-    (*run)["verdict"] = stated == 0 ? json::value() : json::value(verdict);
+    (*run)["passed"] = stated == 0 || verdict == Verdict::kPass;
+    (*run)["verdict"] = stated == 0 ? json::value() : json::value(verdict_name(verdict));
     (*run)["answer"] = answer_of(*run);
 }
 
@@ -100,11 +110,21 @@ std::string already_down(const json::value& health) {
     return out;
 }
 
-std::string worst_verdict(const json::array& runs) {
-    for (const char* verdict : {kFail, kInconclusive})
-        for (const auto& run : runs)
-            if (run.at("verdict") == verdict) return verdict;
-    return kPass;
+const char* verdict_name(Verdict verdict) {
+    return kVerdictNames[static_cast<int>(verdict)];
+}
+
+Verdict run_verdict(const json::value& run) {
+    if (run.at("passed").as_bool()) return Verdict::kPass;
+    return run.at("verdict") == verdict_name(Verdict::kInconclusive) ? Verdict::kInconclusive
+                                                                     : Verdict::kFail;
+}
+
+Verdict worst_verdict(const json::array& runs) {
+    Verdict out = Verdict::kPass;
+    for (const auto& run : runs)
+        out = std::min(out, run_verdict(run));
+    return out;
 }
 
 }  // namespace simulate

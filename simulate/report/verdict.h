@@ -4,24 +4,32 @@
 #include <set>
 #include <vector>
 
+#include "simulate/report/finding.h"
 #include "simulate/report/metrics.h"
 
 namespace simulate {
 
-inline constexpr const char* kPass = "PASS";
-inline constexpr const char* kFail = "FAIL";
-inline constexpr const char* kInconclusive = "INCONCLUSIVE";
+// The worst first.
+enum class Verdict { kFail, kInconclusive, kPass };
+const char* verdict_name(Verdict verdict);
+// Of a run that judge() has completed. One without expectations passes.
+Verdict run_verdict(const json::value& run);
+
+struct Evidence {
+    std::vector<Finding> findings;
+    std::set<std::string> subjects;  // each Metric::subject that the run has had
+    bool is_doubtful = false;        // an assumption counts
+    bool is_trial = false;           // of a check, where the findings account for all losses
+};
 
 // Adds "expectations", "verdict", "passed" and "answer" to a run that is otherwise complete.
-// Without expectations, the verdict is null. `subjects` has each Metric::subject that the run has
-// had.
-void judge(std::vector<Expectation> expectations, const std::set<std::string>& subjects,
-           json::object* run);
+// Without expectations, the verdict is null.
+void judge(std::vector<Expectation> expectations, const Evidence& evidence, json::object* run);
 
 // "; 2 were down already", or "".
 std::string already_down(const json::value& health);
 
 // FAIL if any of the runs fails, otherwise INCONCLUSIVE if any is, otherwise PASS.
-std::string worst_verdict(const json::array& runs);
+Verdict worst_verdict(const json::array& runs);
 
 }  // namespace simulate

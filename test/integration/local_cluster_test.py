@@ -72,7 +72,7 @@ def manifests_apply_in_any_order():
     (MANIFESTS / "c.json").write_text('{"apiVersion": "v1", "kind": "Secret", "metadata": {"name": "s"}, "dta": {}}')
     code, text = original.cluster("up", "--manifests", MANIFESTS, check=False)
     equal(code, 1)
-    contains(text, 'c.json: Secret "s"')
+    contains(text, "c.json: Secret s")
     contains(text, "dta")
 
 

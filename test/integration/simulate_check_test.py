@@ -13,6 +13,7 @@ from simulations import (
     pdb,
     running,
     runs_of,
+    service,
     simulate,
     stored,
     workload,
@@ -36,9 +37,10 @@ def the_example_has_four_weaknesses_and_their_cures_work():
     first = simulate("check", EXAMPLES / "shop", "-o", "json", code=1)
     equal(simulate("check", EXAMPLES / "shop", "-o", "json", code=1), first)
     report = json.loads(first)
-    for finding in (("zonal-volume", "db"), ("no-room", "web"), ("pdb-blocks", "payments"), ("one-replica", "cart")):
+    for finding in (("no-room", "web"), ("pdb-blocks", "payments"), ("one-replica", "cart")):
         equal(outcomes(report)[finding], "verified")
-    equal(report["check"]["cured"]["verdict"], "PASS")
+    equal(outcomes(report)["zonal-volume", "db"], "no safe cure")
+    contains(report["check"]["cured"]["answer"], "trials failed: 1 workload went down.")
     # A user can repeat a trial, with and without the cures.
     trial = next(run["scenario"] for run in report["runs"] if run["name"] == "zone a fails")
     runs_of(write("trial.json", trial), "--cluster", EXAMPLES / "shop", code=1)
@@ -113,7 +115,7 @@ def a_cure_names_each_change_that_it_needs():
     hpa = manifest(
         "autoscaling/v2", "HorizontalPodAutoscaler", "web", spec={"scaleTargetRef": target, "maxReplicas": 1}
     )
-    [group] = check([*NODES, *deployed("web", "a"), stored(hpa)], "--no-verify")["check"]["causes"]
+    [group] = check([*NODES, *deployed("web", "a"), service("web"), stored(hpa)], "--no-verify")["check"]["causes"]
     contains(group["cure"], "Raise its HPA's minReplicas and maxReplicas to 2.")
     volumes = [{"name": "data", "persistentVolumeClaim": {"claimName": "absent"}}]
     [group] = check([*NODES, workload("web", 2, volumes=volumes)])["check"]["causes"]
@@ -131,7 +133,7 @@ def a_node_needs_no_hostname_label():
 def names_stay_text_in_markdown():
     pods = deployed("web", "a")[2:]
     pods[0]["metadata"]["ownerReferences"][0] |= {"kind": "Odd", "name": "a`<b>@all\n# x"}
-    text = simulate("check", write("dump.json", NODES + pods), "--markdown", code=1)
+    text = simulate("check", write("dump.json", [*NODES, *pods, service("web")]), "--markdown", code=1)
     assert text.startswith("### FAIL: "), text
     contains(text, "- `` Odd default/a`<b>@all?# x `` stays down")
 

@@ -2,9 +2,10 @@
 
 import copy
 import json
+import os
 import pathlib
 
-from harness import COXSWAIN, SOURCE, equal, run, scratch
+from harness import COXSWAIN, KUBECTL, SOURCE, equal, run, scratch
 
 EXAMPLES = SOURCE / "examples/simulate"
 HERE = pathlib.Path(scratch())
@@ -71,6 +72,16 @@ def stored(one, owner=None):
     return one
 
 
+def service(name: str, **spec: object) -> dict:
+    return stored(manifest("v1", "Service", name, spec={"selector": {"app": name}, "ports": [{"port": 80}], **spec}))
+
+
+def tools_environment() -> dict[str, str]:
+    """For scripts that run coxctl and kubectl by name."""
+    directories = [os.path.abspath(os.path.dirname(program)) for program in (COXSWAIN, KUBECTL)]
+    return {"PATH": ":".join([*directories, os.environ["PATH"]]), "KUBECACHEDIR": str(HERE / "cache")}
+
+
 def condition(name, status=True, second=0):
     return {"type": name, "status": str(status), "lastTransitionTime": f"2029-01-01T00:00:{second:02}Z"}
 
@@ -86,6 +97,8 @@ def pod_of(template, name, on, owner=None, ready=True, start=2):
     status = {"phase": "Running", "conditions": [condition("PodScheduled"), condition("Ready", ready, start)]}
     out = manifest("v1", "Pod", name, spec=copy.deepcopy(template["spec"]) | {"nodeName": on}, status=status)
     out["metadata"]["labels"] = dict(template["metadata"]["labels"])
+    if "annotations" in template["metadata"]:
+        out["metadata"]["annotations"] = dict(template["metadata"]["annotations"])
     return stored(out, owner)
 
 

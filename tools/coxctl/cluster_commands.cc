@@ -1,6 +1,7 @@
 #include "tools/coxctl/cluster_commands.h"
 
 #include <fmt/format.h>
+#include <unistd.h>
 
 #include <CLI/CLI.hpp>
 #include <boost/json.hpp>
@@ -9,7 +10,9 @@
 #include <thread>
 
 #include "hosts/lifecycle/cluster.h"
+#include "hosts/lifecycle/local/owned.h"
 #include "hosts/lifecycle/manifests.h"
+#include "hosts/lifecycle/shell.h"
 
 namespace tools {
 
@@ -23,98 +26,55 @@ int report(const base::Status& status) {
     return 1;
 }
 
-// As a shell takes it for one word.
-std::string shell_word(const std::string& text) {
-    constexpr std::string_view kPlain =
-        "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-+./,@%=";
-    if (text.find_first_not_of(kPlain) == text.npos) return text;
-    std::string out = "'";
-    for (const char c : text)
-        out += c == '\'' ? std::string("'\\''") : std::string(1, c);
-    return out + "'";
-}
+// The flags of up, clone and run.
+struct StartFlags {
+    ClusterOptions options;
+    FixtureSources sources;
+    std::string original;  // the directory to clone, or ""
+    std::string format = "text";
+    bool foreground = false;
+};
 
 base::Status start_cluster(Cluster& cluster, std::vector<Manifest> manifests) {
     for (const auto& member : cluster.members())
         TRY_VOID(cluster.start_member(member));
     TRY_VOID(cluster.wait_ready(kReadyTimeout));
-    fmt::print(stderr, "all {} members are ready\n", cluster.members().size());
     TRY_VOID(cluster.start_haproxy());
     TRY_VOID(cluster.wait_api(kReadyTimeout));
+    // Running hollow nodes do not replace a deleted Node in time.
+    const bool had_nodes = cluster.daemon("hollow-nodes").pid() != 0;
     TRY_VOID(cluster.start_hollow_nodes());
-    TRY_VOID(apply_manifests(cluster, std::move(manifests)));
-    fmt::print("export KUBECONFIG={}\nkubectl get nodes\n", shell_word(cluster.kubeconfig_path()));
-    return {};
+    if (!had_nodes) TRY_VOID(cluster.wait_nodes(kReadyTimeout));
+    return apply_manifests(cluster, std::move(manifests));
 }
 
-base::Status up(const ClusterOptions& options, const std::string& manifest_directory) {
-    std::vector<Manifest> manifests;
-    if (!manifest_directory.empty()) {
-        TRY(manifests, read_manifests(manifest_directory));
+// Opens, creates or clones it. `is_new` is false if it was there already.
+base::Result<Cluster> prepare_cluster(const StartFlags& flags, bool* is_new) {
+    const ClusterOptions& options = flags.options;
+    if (!flags.original.empty()) {
+        if (!options.shaped_nodes.empty())
+            return base::invalid_argument("--manifests: a clone cannot get more Nodes");
+        TRY(const Cluster source, Cluster::open_even_if_moved(flags.original));
+        TRY_VOID(source.copy_to(options.directory));
     }
     auto opened = Cluster::open_even_if_moved(options.directory);
-    if (!opened && opened.error().code != base::Code::kNotFound) return opened.error();
-    const bool existing = opened.has_value();
-    if (!existing) opened = Cluster::create(options);
-    if (!opened) return opened.error();
-    Cluster& cluster = *opened;
-    if (cluster.has_moved())
+    *is_new = !opened || !flags.original.empty();
+    if (!opened && opened.error().code == base::Code::kNotFound) return Cluster::create(options);
+    TRY_VOID(opened);
+    if (!*is_new && opened->has_moved())
         fmt::print(stderr, "the cluster was moved or copied: it gets new ports and a new kubeconfig\n");
-    TRY_VOID(cluster.relocate(options.base_port));
-    fmt::print(
-        stderr, "{} a {}-member cluster in {}{}\n", existing ? "starting" : "created",
-        cluster.members().size(), options.directory,
-        existing ? " with its original options; the flags for a new cluster are ignored" : "");
-    return start_cluster(cluster, std::move(manifests));
+    TRY_VOID(opened->relocate(options.base_port));
+    return opened;
 }
 
 base::Status down(const std::string& directory, bool remove) {
-    TRY(Cluster cluster, Cluster::open_even_if_moved(directory));
-    std::vector<std::string> all{"hollow-nodes", "haproxy"};
-    for (const auto& m : cluster.members())
-        all.push_back(m.name);
-    for (const auto& what : all) {
-        TRY(const bool ran, cluster.daemon(what).stop(SIGTERM));
-        if (ran) fmt::print(stderr, "stopped {}\n", what);
-    }
+    TRY(const Cluster cluster, Cluster::open_even_if_moved(directory));
+    TRY(const auto stopped, cluster.stop(SIGTERM));
+    for (const auto& what : stopped)
+        fmt::print(stderr, "stopped {}\n", what);
     std::error_code ec;
     if (remove) std::filesystem::remove_all(directory, ec);
     return {};
-}
-
-volatile std::sig_atomic_t g_is_stopping = 0;
-
-// Until a signal, or until no member runs.
-base::Status serve_until_signal(const ClusterOptions& options, const std::string& manifests) {
-    for (const int signal : {SIGINT, SIGTERM, SIGHUP})
-        std::signal(signal, [](int) { g_is_stopping = 1; });
-    TRY_VOID(up(options, manifests));
-    TRY(const Cluster cluster, Cluster::open(options.directory));
-    TRY_VOID(cluster.wait_nodes(kReadyTimeout));
-    fmt::print("the cluster is ready\n");
-    std::fflush(stdout);
-    const auto runs = [&](const ClusterMember& m) { return cluster.daemon(m.name).pid() != 0; };
-    while (g_is_stopping == 0) {
-        if (std::ranges::none_of(cluster.members(), runs))
-            return base::unavailable("every member has exited; see " + cluster.daemon("m1").log());
-        std::this_thread::sleep_for(base::Millis(100));
-    }
-    return {};
-}
-
-base::Status run_in_foreground(const ClusterOptions& options, const std::string& manifests) {
-    const base::Status served = serve_until_signal(options, manifests);
-    const base::Status stopped = down(options.directory, false);
-    return served ? stopped : served;
-}
-
-base::Status clone_cluster(const ClusterOptions& options, const std::string& destination) {
-    TRY(const Cluster source, Cluster::open(options.directory));
-    TRY_VOID(source.copy_to(destination));
-    TRY(Cluster clone, Cluster::open_even_if_moved(destination));
-    TRY_VOID(clone.relocate(options.base_port));
-    fmt::print(stderr, "cloned {} to {}\n", options.directory, destination);
-    return start_cluster(clone, {});
 }
 
 boost::json::object status_json(const Cluster& cluster) {
@@ -148,8 +108,79 @@ boost::json::object status_json(const Cluster& cluster) {
     out["ca"] = cluster.insecure() ? "" : cluster.pki("ca.crt");
     out["cert"] = cluster.insecure() ? "" : cluster.pki("admin.crt");
     out["key"] = cluster.insecure() ? "" : cluster.pki("admin.key");
+    out["server"] = cluster.api_url();
     out["kubeconfig"] = cluster.kubeconfig_path();
     return out;
+}
+
+volatile std::sig_atomic_t g_is_stopping = 0;
+
+// In the foreground: until a signal, or until no member runs.
+base::Status announce_and_serve(const Cluster& cluster, const StartFlags& flags) {
+    fmt::print(stderr, "all {} members are ready\n", cluster.members().size());
+    if (flags.format == "json")
+        fmt::print("{}\n", boost::json::serialize(status_json(cluster)));
+    else
+        fmt::print("export KUBECONFIG={}\nkubectl get nodes\n{}",
+                   shell_word(cluster.kubeconfig_path()),
+                   flags.foreground ? "the cluster is ready\n" : "");
+    std::fflush(stdout);
+    while (flags.foreground && g_is_stopping == 0) {
+        if (!cluster.is_running())
+            return base::unavailable("every member has exited; see " + cluster.daemon("m1").log());
+        std::this_thread::sleep_for(base::Millis(100));
+    }
+    return {};
+}
+
+base::Status up(StartFlags flags) {
+    if (flags.foreground)
+        for (const int signal : {SIGINT, SIGTERM, SIGHUP})
+            std::signal(signal, [](int) { g_is_stopping = 1; });
+    TRY(ClusterFixture fixture, ClusterFixture::read(flags.sources));
+    flags.options.shaped_nodes = std::move(fixture.nodes);
+    bool is_new = false;
+    TRY(Cluster cluster, prepare_cluster(flags, &is_new));
+    const std::string& directory = flags.options.directory;
+    if (!flags.original.empty())
+        fmt::print(stderr, "cloned {} to {}\n", flags.original, directory);
+    else
+        fmt::print(
+            stderr, "{} a {}-member cluster in {}{}\n", is_new ? "created" : "starting",
+            cluster.members().size(), directory,
+            is_new ? "" : " with its original options; the flags for a new cluster are ignored");
+    if (flags.foreground) cluster.end_with_this_process(SIGKILL);
+    base::Status outcome = start_cluster(cluster, std::move(fixture.manifests));
+    if (outcome) outcome = announce_and_serve(cluster, flags);
+    // A fixture that fails gets no teardown.
+    if (!flags.foreground && (outcome || !is_new)) return outcome;
+    const base::Status stopped = down(directory, false);
+    return outcome ? stopped : outcome;
+}
+
+// Without a command: until standard input ends. A negative number of hollow nodes is the default.
+base::Result<int> run_with_cluster(StartFlags flags, const std::vector<std::string>& command) {
+    TRY(ClusterFixture fixture, ClusterFixture::read(flags.sources));
+    TRY(const auto directory, OwnedDirectory::make());
+    ClusterOptions& options = flags.options;
+    options.directory = directory->path();
+    if (options.hollow_nodes < 0) options.hollow_nodes = fixture.nodes.empty() ? 1 : 0;
+    options.shaped_nodes = std::move(fixture.nodes);
+    // All clusters would compete for these fixed ports.
+    options.extra_flags.insert(options.extra_flags.begin(),
+                               {"controllers-secure-port: 0", "scheduler-secure-port: 0"});
+    bool is_new = false;
+    TRY(Cluster cluster, prepare_cluster(flags, &is_new));
+    cluster.end_with_this_process(SIGKILL);
+    TRY_VOID(start_cluster(cluster, std::move(fixture.manifests)));
+    ::setenv("KUBECONFIG", cluster.kubeconfig_path().c_str(), 1);
+    ::setenv("COXCTL_CLUSTER_DIR", options.directory.c_str(), 1);
+    if (!command.empty()) return run_owned(command, STDOUT_FILENO);
+    fmt::print("{}\n", cluster.kubeconfig_path());
+    std::fflush(stdout);
+    while (std::getchar() != EOF) {
+    }
+    return 0;
 }
 
 base::Status print_cluster(const std::string& directory, const std::string& format) {
@@ -194,14 +225,96 @@ base::Status start_member(const std::string& directory, const std::string& which
     return {};
 }
 
+// Returns the flags that a clone takes from its original.
+std::vector<CLI::Option*> add_creation_flags(CLI::App* app, StartFlags& flags) {
+    ClusterOptions& options = flags.options;
+    return {
+        app->add_option("--members", options.members,
+                        "Number of control-plane members. It must be odd.")
+            ->capture_default_str(),
+        app->add_option("--hollow-nodes", options.hollow_nodes, "Number of simulated nodes.")
+            ->check(CLI::Range(0, 100000))
+            ->default_str("0"),
+        app->add_option("--node-pool", flags.sources.pools,
+                        "Add simulated nodes, as a pool of a scenario: '{name: gpu, count: 2, "
+                        "zones: [a, b], capacity: {cpu: 8}}'. Repeatable.")
+            ->allow_extra_args(false),
+        app->add_option("--scenario", flags.sources.scenario,
+                        "Use the cluster and the node pools of this scenario, without its steps."),
+        app->add_flag("--haproxy", options.haproxy, "Run HAProxy in front of the API servers."),
+        app->add_flag(
+            "--insecure", options.insecure,
+            "Serve plain HTTP on loopback, without authentication. Use it only for benchmarks."),
+        app->add_option("--set", options.extra_flags,
+                        "Add a \"flag: value\" line to every member's configuration."),
+        app->add_option("--tls-san", options.api_names,
+                        "Add a DNS name or an IP address to the API servers' certificates.")};
+}
+
+void add_manifests_flag(CLI::App* app, StartFlags& flags) {
+    app->add_option("--manifests", flags.sources.manifests,
+                    "Apply manifests or a dump: a file, directory or archive, or - for standard "
+                    "input. Repeatable.")
+        ->allow_extra_args(false);
+}
+
+void add_start_flags(CLI::App* app, StartFlags& flags) {
+    add_manifests_flag(app, flags);
+    app->add_flag("--foreground", flags.foreground,
+                  "Print \"the cluster is ready\", and keep running. The cluster stops when this "
+                  "process ends.");
+    app->add_option("-o,--output", flags.format, "Output format: text, or the json of status.")
+        ->check(CLI::IsMember({"text", "json"}))
+        ->capture_default_str();
+}
+
+std::vector<std::string> g_command;  // of run
+
+void add_run_command(CLI::App* cluster, int* exit_code) {
+    static constexpr int kNoCluster = 125;  // as with env and docker run
+    static StartFlags flags{.options = {.members = 1, .hollow_nodes = -1}};
+    static bool until_eof = false;
+    auto* app = cluster->add_subcommand(
+        "run",
+        "Run the command after -- with KUBECONFIG set to a temporary cluster, and return its exit "
+        "code.");
+    auto* from = app->add_option("--from", flags.original,
+                                 "Clone the running or stopped cluster in this directory.")
+                     ->check(CLI::ExistingDirectory);
+    for (CLI::Option* option : add_creation_flags(app, flags))
+        option->allow_extra_args(false)->excludes(from);
+    app->get_option("--hollow-nodes")
+        ->description("Number of simulated nodes. Default: 1, unless pools or manifests add nodes.")
+        ->default_str("");
+    add_manifests_flag(app, flags);
+    app->add_flag("--until-eof", until_eof,
+                  "Instead of running a command, print the kubeconfig's path and wait until "
+                  "standard input is closed.");
+    app->callback([exit_code] {
+        if (g_command.empty() != until_eof) throw CLI::RequiredError("Either -- COMMAND or --until-eof");
+        const auto code = run_with_cluster(flags, g_command);
+        if (!code) report(code.error());
+        *exit_code = code.value_or(kNoCluster);
+    });
+}
+
 }  // namespace
+
+int take_cluster_run_command(int argc, char** argv) {
+    using namespace std::string_view_literals;
+    if (argc < 3 || argv[1] != "cluster"sv || argv[2] != "run"sv) return argc;
+    char** const mark = std::find(argv, argv + argc, "--"sv);
+    if (mark != argv + argc) g_command.assign(mark + 1, argv + argc);
+    return static_cast<int>(mark - argv);
+}
 
 void add_cluster_commands(CLI::App& app, int* exit_code) {
     auto* cluster =
         app.add_subcommand("cluster", "Run a local cluster as processes on this machine.");
     cluster->require_subcommand(1);
     // CLI11 keeps references: these live as long as the process.
-    static ClusterOptions options;
+    static StartFlags flags;
+    static ClusterOptions& options = flags.options;
     static std::string format = "table";
     static std::string which;
     static bool remove = false;
@@ -215,46 +328,30 @@ void add_cluster_commands(CLI::App& app, int* exit_code) {
     auto* up_command = command("up",
                                "Create a local cluster, or start the stopped processes of an "
                                "existing one, and wait until it is healthy.");
-    up_command
-        ->add_option("--members", options.members,
-                     "Number of control-plane members. It must be odd.")
-        ->capture_default_str();
-    up_command->add_option("--hollow-nodes", options.hollow_nodes, "Number of simulated nodes.")
-        ->check(CLI::Range(0, 100000))
-        ->capture_default_str();
-    up_command->add_flag("--haproxy", options.haproxy, "Run HAProxy in front of the API servers.");
-    up_command->add_flag(
-        "--insecure", options.insecure,
-        "Serve plain HTTP on loopback, without authentication. Use it only for benchmarks.");
+    add_creation_flags(up_command, flags);
     up_command->add_option(
         "--base-port", options.base_port,
         "First port of a range with three ports per member, plus one. Default: "
         "free ports are chosen. If it includes 10257 or 10259, m1 does not serve "
         "health and metrics on that port.");
-    up_command->add_option("--set", options.extra_flags,
-                           "Add a \"flag: value\" line to every member's configuration.");
-    up_command->add_option("--tls-san", options.api_names,
-                           "Add a DNS name or an IP address to the API servers' certificates.");
-    static std::string manifests;
-    up_command->add_option("--manifests", manifests,
-                           "Apply the .yaml, .yml and .json files in this directory.");
-    static bool foreground = false;
-    up_command->add_flag("--foreground", foreground,
-                         "Print \"the cluster is ready\" once the hollow nodes have registered, and "
-                         "stop the cluster on SIGINT or SIGTERM.");
-    up_command->callback([exit_code] {
-        *exit_code = report((foreground ? run_in_foreground : up)(options, manifests));
-    });
+    add_start_flags(up_command, flags);
+    up_command->callback([exit_code] { *exit_code = report(up(flags)); });
+
+    add_run_command(cluster, exit_code);
 
     auto* clone_command = command(
-        "clone", "Start an independent copy of a running local cluster, on ports of its own.");
+        "clone", "Start an independent copy of a running or stopped cluster, on ports of its own.");
     static std::string destination;
     clone_command->add_option("--to", destination, "Empty or new directory for the copy.")
         ->required();
     clone_command->add_option("--base-port", options.base_port,
                               "First port of the copy's range. Default: free ports are chosen.");
-    clone_command->callback(
-        [exit_code] { *exit_code = report(clone_cluster(options, destination)); });
+    add_start_flags(clone_command, flags);
+    clone_command->callback([exit_code] {
+        flags.original = std::exchange(options.directory, destination);
+        if (flags.original.empty()) throw CLI::RequiredError("--dir");
+        *exit_code = report(up(flags));
+    });
 
     auto* down_command = command("down", "Stop all processes of the local cluster.");
     down_command->add_flag("--remove", remove, "Also delete the cluster's directory.");

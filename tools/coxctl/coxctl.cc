@@ -55,6 +55,6 @@ int main(int argc, char** argv) {
         app.name("coxctl")->description("Administer Coxswain clusters.");
         return tools::describe(app, 1, version_line(), argc, argv);
     }
-    CLI11_PARSE(app, argc, argv);
+    CLI11_PARSE(app, tools::take_cluster_run_command(argc, argv), argv);
     return exit_code;
 }

@@ -188,6 +188,7 @@ struct ControlRole::Impl {
         TRY(auto stages, read_stage_files(config.hollow.stages));
         HollowNodesOptions options;
         options.count = config.hollow.count;
+        TRY(options.shapes, read_nodes_file(config.hollow.nodes_file));
         options.only_jobs_end = config.hollow.only_jobs_end;
         options.prefix = config.hollow.node_prefix;
         options.start_delay = base::Millis(config.hollow.start_delay_ms);

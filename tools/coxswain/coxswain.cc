@@ -366,6 +366,7 @@ int main(int argc, char** argv) {
         const auto errors = release ? tools::validate_objects(argv[2], *release) : release.error();
         return fmt::print("{}", errors ? *errors : errors.error().message), errors ? 0 : 1;
     }
+    if (first == "__fixture" && argc == 3) return tools::print_fixture(argv[2]);
     if (first == "simulate") return tools::run_simulate(argc - 1, argv + 1);
     if (first == "translate-flags") {
         const auto text =

@@ -10,7 +10,7 @@
 namespace tools {
 
 void add_flags(CLI::App& app, HollowConfig& c) {
-    flag(app, "count", c.count, "Number of simulated nodes.")->check(CLI::Range(1, 100000));
+    flag(app, "count", c.count, "Number of simulated nodes.")->check(CLI::Range(0, 100000));
     flag(app, "name-prefix", c.node_prefix,
          "Prefix of the node names, which are <prefix>0, <prefix>1 and so on.");
     flag(app, "start-delay-ms", c.start_delay_ms,
@@ -45,9 +45,15 @@ void add_flags(CLI::App& app, HollowConfig& c) {
          "kubelet API. The annotation hollow/failed=true makes such a node fail.")
         ->excludes("--count", "--name-prefix", "--wire", "--kubelet-address", "--logs-file",
                    "--exec-file", "--port-forward-to");
+    flag(app, "nodes-file", c.nodes_file,
+         "JSON array of Nodes to register in addition to --count, with their own labels, taints "
+         "and capacity.")
+        ->excludes("--adopt", "--wire");
 }
 
 base::Status check(const HollowConfig& c) {
+    if (c.count == 0 && c.nodes_file.empty())
+        return base::invalid_argument("--count must be at least 1 without --nodes-file");
     if (const auto selector = api::LabelSelector::parse(c.adopt); !selector)
         return selector.error().with_context("--adopt");
     if (c.wire && !(c.stages.empty() && c.kubelet_address.empty() && c.logs_file.empty() &&

@@ -24,6 +24,7 @@ struct HollowConfig {
     std::string port_forward_to;      // a port of this host, or a file
     std::vector<std::string> stages;  // files of KWOK's
     std::string adopt;                // a label selector
+    std::string nodes_file;
     bool wire = false;
     int wire_concurrency = 200;
     std::int64_t wire_report_ms = 1000;

@@ -1,6 +1,10 @@
 #include "tools/coxswain/simulate_command.h"
 
+#include <unistd.h>
+
+#include "base/file.h"
 #include "base/huge_pages.h"
+#include "simulate/fixture.h"
 
 namespace tools {
 namespace {
@@ -51,15 +55,29 @@ void add_check_flags(CLI::App& app, simulate::Command& c) {
     app.callback([&c] { c.mode = Mode::kCheck; });
     app.add_option("cluster", c.cluster, kClusterHelp);
     app.add_option("--scenario", c.scenarios,
-                   "Use the cluster, pools and settings of this scenario, without its steps.")
+                   "Use the cluster, pools, objectives, expectations and settings of this "
+                   "scenario, without its steps.")
         ->allow_extra_args(false);
-    app.add_option("--nodes", c.check.nodes, "Number of nodes that are failed one at a time.")
+    app.add_option("--nodes", c.check.nodes,
+                   "Minimum number of nodes that are failed one at a time.")
         ->check(CLI::Range(1, 100'000))
         ->capture_default_str();
     app.add_option("--upgrade", c.check.upgrade,
                    "How pools are upgraded. auto replaces the nodes of cloud providers' pools.")
         ->check(CLI::IsMember({"auto", "replace", "in-place"}))
         ->capture_default_str();
+    app.add_option("-n,--namespace", c.check.namespaces,
+                   "Judge only the workloads of this namespace, which may be a glob. Repeatable.")
+        ->delimiter(',')
+        ->allow_extra_args(false);
+    app.add_option("--max-downtime", c.check.max_downtime,
+                   "Tolerate outages that end within this time, unless an objective sets another.")
+        ->capture_default_str();
+    app.add_option("--baseline", c.baseline,
+                   "JSON report of an earlier check. Only new or worse findings, and new "
+                   "assumptions, affect the verdict.");
+    app.add_flag("--all", c.check.shows_all,
+                 "Print all findings, notes and trials, and the cures as kubectl commands.");
     app.add_flag("--no-verify", c.check.skips_cures, "Do not run the trials again with the cures.");
     add_shared_flags(app, c);
 }
@@ -89,6 +107,13 @@ void add_flags(CLI::App& app, simulate::Command& c) {
         *app.add_subcommand(
             "size", "Search for the cheapest node pools that meet a scenario's expectations."),
         c);
+}
+
+int print_fixture(const char* request) {
+    const auto text = simulate::read_fixture(request);
+    return base::write_all(STDOUT_FILENO, text ? *text : text.error().message, "stdout") && text
+               ? 0
+               : 1;
 }
 
 int run_simulate(int argc, char** argv) {

@@ -13,5 +13,7 @@ inline constexpr const char* kSimulateHelp =
 void add_flags(CLI::App& app, simulate::Command& command);
 // `argv` begins with the command's name. Returns the exit code.
 int run_simulate(int argc, char** argv);
+// `coxswain __fixture REQUEST`: prints the result or the error of simulate::read_fixture().
+int print_fixture(const char* request);
 
 }  // namespace tools

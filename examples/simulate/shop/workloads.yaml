@@ -68,3 +68,13 @@ kind: StorageClass
 metadata: {name: zonal}
 provisioner: disks.example.com
 volumeBindingMode: WaitForFirstConsumer
+---
+apiVersion: v1
+kind: ServiceList
+items:
+- metadata: {name: web, namespace: shop}
+  spec: {type: LoadBalancer, selector: {app: web}, ports: [{port: 443}]}
+- metadata: {name: cart, namespace: shop}
+  spec: {selector: {app: cart}, ports: [{port: 80}]}
+- metadata: {name: db, namespace: shop}
+  spec: {selector: {app: db}, ports: [{port: 5432}]}

@@ -20,14 +20,17 @@ SEEDS = 3
 EXPECT = ["no-outage", "no-missing-pods", "no-pending-pods", "pdbs-hold", "steps-finish"]
 SETTLE_SECONDS = 30
 DOWNTIME_TOLERANCE_SECONDS = 15  # the periods of heartbeats and of the node monitor
+WEBHOOK_KIND = "admissionregistration.k8s.io/v1", "MutatingWebhookConfiguration"
 
 
-class SidecarInjector(http.server.BaseHTTPRequestHandler):
+class Reviewer(http.server.BaseHTTPRequestHandler):
+    """A webhook. A subclass's respond() returns more fields of the response, or None to drop the connection."""
+
     def do_POST(self):
         review = json.loads(self.rfile.read(int(self.headers["content-length"])))
-        patch = json.dumps([{"op": "add", "path": "/spec/containers/-", "value": container("mesh", SIDECAR_CPU)}])
-        review["response"] = {"uid": review.pop("request")["uid"], "allowed": True, "patchType": "JSONPatch"}
-        review["response"]["patch"] = base64.b64encode(patch.encode()).decode()
+        if (fields := self.respond(review["request"])) is None:
+            return
+        review["response"] = {"uid": review.pop("request")["uid"], "allowed": True, **fields}
         body = json.dumps(review).encode()
         self.send_response_only(200)
         self.send_header("content-type", "application/json")
@@ -36,25 +39,35 @@ class SidecarInjector(http.server.BaseHTTPRequestHandler):
         self.wfile.write(body)
 
 
-def inject_sidecars(cluster):
+class SidecarInjector(Reviewer):
+    def respond(self, request: dict) -> dict:
+        patch = json.dumps([{"op": "add", "path": "/spec/containers/-", "value": container("mesh", SIDECAR_CPU)}])
+        return {"patchType": "JSONPatch", "patch": base64.b64encode(patch.encode()).decode()}
+
+
+def serve_webhook(cluster: LiveCluster, reviewer: type[Reviewer]) -> dict:
+    """Returns its entry for a configuration, which covers the creation of pods."""
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
     context.load_cert_chain(cluster.directory / "server.crt", cluster.directory / "server.key")
-    server = cluster.enter_context(http.server.ThreadingHTTPServer(("127.0.0.1", 0), SidecarInjector))
+    server = cluster.enter_context(http.server.ThreadingHTTPServer(("127.0.0.1", 0), reviewer))
     server.socket.listen(128)
     server.socket = context.wrap_socket(server.socket, server_side=True)
     threading.Thread(target=server.serve_forever, daemon=True).start()
     cluster.callback(server.shutdown)
     ca = base64.b64encode((cluster.directory / "ca.crt").read_bytes()).decode()
-    webhook = {
-        "name": "inject.mesh.test",
+    return {
+        "name": "pods.webhook.test",
         "clientConfig": {"url": f"https://127.0.0.1:{server.server_port}", "caBundle": ca},
         "rules": [{"apiGroups": [""], "apiVersions": ["v1"], "resources": ["pods"], "operations": ["CREATE"]}],
-        "matchConditions": [{"name": "inject", "expression": "object.metadata.?annotations['mesh/inject'].hasValue()"}],
         "admissionReviewVersions": ["v1"],
         "sideEffects": "None",
     }
-    kind = "admissionregistration.k8s.io/v1", "MutatingWebhookConfiguration"
-    cluster.apply([manifest(*kind, "mesh", webhooks=[webhook])])
+
+
+def inject_sidecars(cluster):
+    conditions = [{"name": "inject", "expression": "object.metadata.?annotations['mesh/inject'].hasValue()"}]
+    webhook = serve_webhook(cluster, SidecarInjector) | {"matchConditions": conditions}
+    cluster.apply([manifest(*WEBHOOK_KIND, "mesh", webhooks=[webhook])])
     probe = ["run", "probe", "--image=probe", "--annotations=mesh/inject=true", "--dry-run=server", "-o", "yaml"]
     eventually("the webhook is called", lambda: "image: mesh" in cluster.kubectl(*probe), 120, 1)
 

@@ -10,13 +10,14 @@ import pathlib
 import sys
 
 import autoscaler
+import clients
 import examples
 import failures
 from live import COXSWAIN, SOURCE, print_row
 
 # For each of its CASES, a suite's record() returns the observations of a live run. Its compare() prints rows of
 # COLUMNS, and yields (what was compared, whether it agrees, whether it must).
-SUITES = {"examples": examples, "failures": failures, "autoscaler": autoscaler}
+SUITES = {"examples": examples, "failures": failures, "clients": clients, "autoscaler": autoscaler}
 
 
 def run_suite(name, cases, options):

@@ -1,0 +1,245 @@
+#include "simulate/model/groups.h"
+
+#include <re2/re2.h>
+
+#include <algorithm>
+
+#include "controllers/pod_util.h"
+#include "simulate/model/nodes.h"
+#include "simulate/model/traits.h"
+#include "simulate/model/webhooks.h"
+
+namespace simulate {
+namespace {
+
+using api::core::Service;
+using Basis = PodGroup::Basis;
+
+// The Services that an Ingress, an OpenShift Route or a route of the Gateway API names.
+void add_backends(const json::value& value, const std::string& home, bool is_reference,
+                  std::set<std::string>* out) {
+    if (const auto* items = value.if_array())
+        for (const auto& item : *items)
+            add_backends(item, home, is_reference, out);
+    if (!value.is_object()) return;
+    if (const std::string other = text_at(value, "/namespace"); is_reference)
+        out->insert(api::key_of(other.empty() ? home : other, text_at(value, "/name")));
+    for (const auto& [key, field] : value.get_object())
+        add_backends(field, home, key == "service" || key == "to" || key == "backendRefs", out);
+}
+
+bool serves_only_metrics(const Service& service) {
+    static const RE2 kName("(.*-)?metrics(-service)?");
+    const auto is_metrics = [](const auto& one) { return RE2::FullMatch(one.name(), kName); };
+    const auto& ports = service.spec().ports();
+    return is_metrics(service.metadata()) ||
+           (!ports.empty() && std::ranges::all_of(ports, is_metrics));
+}
+
+bool runs_one_program(const std::vector<PodPtr>& pods) {
+    std::set<std::string> images;
+    for (const PodPtr& pod : pods)
+        if (const auto& all = pod->spec().containers(); !all.empty())
+            images.insert(all[0].image().substr(0, all[0].image().rfind(':')));
+    return images.size() == 1;
+}
+
+// Static pods count for the control plane instead.
+bool is_member(const Pod& pod) {
+    return controllers::is_active(pod) &&
+           (is_replica(pod) || workload_of(pod).starts_with("DaemonSet "));
+}
+
+class GroupFinder {
+  public:
+    GroupFinder(const Mirror& mirror, const Dump& dump, const Webhooks& webhooks,
+                const Objectives& objectives)
+        : objects_(mirror.objects()), webhooks_(webhooks), objectives_(objectives) {
+        zones_.erase("");
+        for (const InputObject& object : dump.rest.objects)
+            if (object.kind() == "Ingress" || object.kind().ends_with("Route")) {
+                const std::string home = text_at(object.value, "/metadata/namespace");
+                add_backends(object.value, home.empty() ? "default" : home, false, &routed_);
+            }
+        workloads_.try_emplace(kControlPlaneId);
+        for (const auto& owner : objects_.all<api::apps::Deployment>())
+            workloads_.try_emplace(id_of(*owner));
+        for (const auto& owner : objects_.all<api::apps::StatefulSet>())
+            workloads_.try_emplace(id_of(*owner));
+        for (const PodPtr& pod : objects_.all<Pod>())
+            if (auto& pods = workloads_[workload_of(*pod)]; is_member(*pod)) pods.push_back(pod);
+    }
+
+    // Each kind of floor yields to those that are added before it.
+    base::Result<PodGroups> run() {
+        for (const auto& service : objects_.all<Service>())
+            TRY_VOID(add_service(*service));
+        for (const auto& [id, pods] : workloads_) {
+            const auto owner = find_workload(id, objects_);
+            TRY(out_.objectives[id], objectives_.of(ids_.emplace_back(id), owner.get()));
+            if (out_.objectives[id].min_available && !pods.empty())
+                add(group_of(id, pods), out_.objectives[id]);
+        }
+        for (const auto& pdb : objects_.all<Pdb>())
+            add_pdb(*pdb);
+        for (const auto& [id, pods] : workloads_)
+            add_quorum(id, pods);
+        drop_member_addresses();
+        TRY_VOID(objectives_.validate(ids_));
+        return std::move(out_);
+    }
+
+  private:
+    PodGroup group_of(const std::string& name, std::vector<PodPtr> pods) const {
+        PodGroup out{.name = name, .pods = std::move(pods)};
+        std::size_t all = 0;
+        std::size_t nodes = 0;
+        std::set<std::string> pools;
+        for (const PodPtr& pod : out.pods) {
+            if (const auto id = workload_of(*pod); out.workloads.insert(id).second)
+                all += workloads_.at(id).size();
+            if (const NodePtr node = objects_.get<Node>(pod->spec().nodename());
+                zones_.size() < 2 && node != nullptr && pools.insert(pool_of(*node)).second)
+                nodes += pools_.at(pool_of(*node)).size();
+        }
+        out.is_partial = out.pods.size() < all;
+        out.domains = static_cast<int>(std::max({zones_.size(), nodes, std::size_t{2}}));
+        return out;
+    }
+
+    PodGroup selected_by(const api::Message& object, const api::LabelSelector& selector) const {
+        std::vector<PodPtr> pods;
+        objects_.each_in<Pod>(api::meta_of(object).namespace_(), [&](const Pod& pod) {
+            if (selector.matches(pod.metadata().labels()) && is_member(pod))
+                pods.push_back(api::as<Pod>(objects_.known(pod)));
+        });
+        PodGroup out = group_of(id_of(object), std::move(pods));
+        out.selector = selector;
+        // Any other label that tells replicas apart is a role, which moves in a failover.
+        const auto is_identity = [](const api::LabelRequirement& rule) {
+            return rule.key == "statefulset.kubernetes.io/pod-name" ||
+                   rule.key == "apps.kubernetes.io/pod-index";
+        };
+        if (out.is_partial && std::ranges::none_of(selector.requirements(), is_identity))
+            out.doubt = Doubt::kOperators;
+        return out;
+    }
+
+    void add(PodGroup group, const Objective& objective) {
+        group.max_downtime = objective.max_downtime;
+        if (objective.min_available) {
+            group.basis = Basis::kObjective;
+            group.floor = objective.min_available->of(static_cast<int>(group.pods.size()));
+        }
+        if (!group.is_partial && (objective.min_available || objective.max_downtime))
+            stated_[group.workloads] = objective;
+        out_.all.push_back(std::move(group));
+    }
+
+    // With the objective of a Service or workload that has the same pods.
+    void add_unless_stated(PodGroup group) {
+        const Objective objective = stated_[group.workloads];
+        if (!objective.min_available) add(std::move(group), objective);
+    }
+
+    Effect effect_of(const Service& service) const {
+        const auto& spec = service.spec();
+        if (std::ranges::count(spec.ports(), 53, &api::core::ServicePort::port) > 0)
+            return Effect::kDns;
+        if (webhooks_.is_backend(service)) return Effect::kWebhook;
+        if (spec.type() != "ClusterIP" || !spec.externalips().empty() ||
+            routed_.contains(api::key_of(service)))
+            return Effect::kExposed;
+        return serves_only_metrics(service) ? Effect::kOther : Effect::kService;
+    }
+
+    base::Status add_service(const Service& service) {
+        if (service.spec().selector().empty() || service.spec().type() == "ExternalName") return {};
+        auto group = selected_by(service, api::LabelSelector::from_set(service.spec().selector()));
+        if (group.pods.empty()) return {};
+        TRY(const Objective objective, objectives_.of(ids_.emplace_back(group.name), &service));
+        group.effect = effect_of(service);
+        group.is_shared = group.workloads.size() > 1;
+        if (!objective.is_ignored &&
+            (group.effect != Effect::kOther || objective.min_available || objective.max_downtime))
+            add(std::move(group), objective);
+        return {};
+    }
+
+    void add_pdb(const Pdb& pdb) {
+        const auto selector = api::LabelSelector::from(pdb.spec().selector());
+        if (!pdb.spec().has_selector() || !selector) return;
+        PodGroup group = selected_by(pdb, *selector);
+        const int size = static_cast<int>(group.pods.size());
+        if (size == 0) return;
+        // Its status has no minimum for a DaemonSet.
+        const auto& spec = pdb.spec();
+        const int wanted =
+            spec.has_maxunavailable()
+                ? size - api::scaled_value(spec.maxunavailable(), size, true).value_or(0)
+                : api::scaled_value(spec.minavailable(), size, true).value_or(0);
+        const bool is_absolute = spec.has_minavailable() && spec.minavailable().strval().empty();
+        group.basis = wanted < 1                     ? Basis::kOnePod
+                      : is_absolute && wanted < size ? Basis::kPdb
+                                                     : Basis::kDrainPace;
+        // One that allows no disruption is reported for blocking drains.
+        group.floor = std::max(std::min(wanted, size - 1), 1);
+        group.is_shared = group.workloads.size() > 1 && runs_one_program(group.pods);
+        add_unless_stated(std::move(group));
+    }
+
+    void add_quorum(const std::string& id, const std::vector<PodPtr>& pods) {
+        if (pods.size() < 2 || id.starts_with("Deployment ") || !is_replica(*pods[0])) return;
+        const bool is_known = needs_quorum(*pods[0]);
+        if (!is_known && (pods.size() < 3 || !id.starts_with("StatefulSet "))) return;
+        PodGroup group = group_of(id, pods);
+        group.basis = Basis::kQuorum;
+        group.floor = static_cast<int>(pods.size()) / 2 + 1;
+        if (!is_known) group.doubt = Doubt::kQuorum;
+        // An ensemble may have one StatefulSet for each zone.
+        for (const PodGroup& other : out_.all)
+            if (other.is_shared && other.workloads.contains(id)) group.doubt = Doubt::kQuorum;
+        add_unless_stated(std::move(group));
+    }
+
+    // If each of three or more like pods has a Service to itself, as brokers and Ceph monitors do,
+    // clients use them all. Two could be a primary and its standby.
+    void drop_member_addresses() {
+        std::multiset<PodPtr> addressed;
+        for (const PodGroup& group : out_.all)
+            if (group.pods.size() == 1 && group.name.starts_with("Service "))
+                addressed.insert(group.pods[0]);
+        std::set<PodPtr> members;
+        for (const PodGroup& group : out_.all) {
+            const auto each = std::max<std::size_t>(addressed.count(group.pods[0]), 1);
+            const auto is_alike = [&](const PodPtr& pod) { return addressed.count(pod) == each; };
+            if (group.pods.size() > 2 && group.basis != Basis::kOnePod &&
+                std::ranges::all_of(group.pods, is_alike) && runs_one_program(group.pods))
+                members.insert(group.pods.begin(), group.pods.end());
+        }
+        std::erase_if(out_.all, [&](const PodGroup& group) {
+            return group.pods.size() == 1 && group.basis == Basis::kOnePod && !group.max_downtime &&
+                   members.contains(group.pods[0]);
+        });
+    }
+
+    const Objects& objects_;
+    const Webhooks& webhooks_;
+    const Objectives& objectives_;
+    NodesByName zones_ = nodes_by(zone_of, objects_);
+    const NodesByName pools_ = nodes_by(pool_of, objects_);
+    std::set<std::string> routed_;  // keys of Services
+    std::map<std::string, std::vector<PodPtr>> workloads_;
+    std::map<std::set<std::string>, Objective> stated_;  // by workloads
+    std::vector<std::string> ids_;                       // that an objective may name
+    PodGroups out_;
+};
+
+}  // namespace
+
+base::Result<PodGroups> PodGroups::find(const Mirror& mirror, const Dump& dump,
+                                        const Webhooks& webhooks, const Objectives& objectives) {
+    return GroupFinder(mirror, dump, webhooks, objectives).run();
+}
+
+}  // namespace simulate

@@ -1,0 +1,63 @@
+#include "simulate/model/traits.h"
+
+#include <re2/re2.h>
+
+namespace simulate {
+namespace {
+
+// "redis" for "example.com/library/redis:7", if one of its words is in `programs`.
+std::string image_among(const RE2& programs, const Pod& pod) {
+    static const RE2 kImage("(?:.*/)?([^:@/]+)[^/]*");
+    static const RE2 kHelper("exporter|operator|proxy|backup|adapter|express|template|dataplane");
+    for (const auto& container : pod.spec().containers())
+        if (std::string name; RE2::FullMatch(container.image(), kImage, &name) &&
+                              RE2::PartialMatch(name, programs) &&
+                              !RE2::PartialMatch(name, kHelper))
+            return name;
+    return "";
+}
+
+}  // namespace
+
+bool needs_quorum(const Pod& pod) {
+    static const RE2 kPrograms(
+        R"(\b(zookeeper|etcd|consul|cockroach(db)?|mongo(db)?|galera|xtradb|clickhouse-keeper|)"
+        R"(redis-sentinel|redpanda)\b)");
+    return !image_among(kPrograms, pod).empty();
+}
+
+std::string stateful_program(const Pod& pod) {
+    static const RE2 kPrograms(
+        R"(\b(db|postgres(ql)?|postgis|mysql|mariadb|mssql|mongo(db)?|redis|valkey|memcached|etcd|)"
+        R"(zookeeper|kafka|rabbitmq|nats|activemq|mosquitto|elasticsearch|opensearch|cassandra|)"
+        R"(couchdb|documentdb|influxdb|clickhouse|neo4j|minio|prometheus|grafana|jenkins|dex)\b)");
+    return image_among(kPrograms, pod);
+}
+
+std::string local_data(const Pod& pod) {
+    static const RE2 kData(R"(data\b|\b(db|database|storage|store|state|uploads)\b|/var/lib/)");
+    static const RE2 kSystem(R"(^/(var/)?(run|log|dev|sys|proc|etc)\b|^/var/lib/(istio|kubelet))");
+    for (const auto& volume : pod.spec().volumes())
+        for (const auto& container : pod.spec().containers())
+            for (const auto& mount : container.volumemounts()) {
+                if (mount.name() != volume.name() || mount.readonly() ||
+                    RE2::PartialMatch(mount.mountpath(), kSystem))
+                    continue;
+                if (volume.volumesource().has_hostpath() &&
+                    !RE2::PartialMatch(volume.volumesource().hostpath().path(), kSystem))
+                    return "a hostPath";
+                if (volume.volumesource().has_emptydir() &&
+                    RE2::PartialMatch(mount.name() + " " + mount.mountpath(), kData))
+                    return "an emptyDir";
+            }
+    return "";
+}
+
+bool is_of_platform(const api::Message& object) {
+    const std::string& home = api::meta_of(object).namespace_();
+    return home.starts_with("openshift-") || home.starts_with("gke-managed-") ||
+           api::label(object, "addonmanager.kubernetes.io/mode") == "Reconcile" ||
+           api::label(object, "kubernetes.azure.com/managedby") == "aks";
+}
+
+}  // namespace simulate

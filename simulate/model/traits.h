@@ -1,0 +1,18 @@
+#pragma once
+// What a pod's spec shows about its application. These are heuristics: an objective overrides the
+// floor that they give, and they only ever withhold a cure. Pure.
+
+#include "simulate/model/objects.h"
+
+namespace simulate {
+
+// Whether its image is that of a well-known application that needs a majority of its members.
+bool needs_quorum(const Pod& pod);
+// The name of its image, if replicas of that do not share their state by default; otherwise "".
+std::string stateful_program(const Pod& pod);
+// "an emptyDir" or "a hostPath" if it writes data that does not move with it; otherwise "".
+std::string local_data(const Pod& pod);
+// Whether the distribution or the cloud provider installs it, and reverts changes to it.
+bool is_of_platform(const api::Message& object);
+
+}  // namespace simulate

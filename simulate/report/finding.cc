@@ -1,0 +1,154 @@
+#include "simulate/report/finding.h"
+
+#include <algorithm>
+#include <stdexcept>
+
+#include "api/codec/json.h"
+#include "base/file.h"
+
+namespace simulate {
+namespace {
+
+struct CauseText {
+    Cause cause;
+    const char* name;
+    const char* title;
+};
+constexpr CauseText kCauses[] = {
+    {Cause::kControlPlane, "control-plane", "The control plane loses its quorum"},
+    {Cause::kWebhook, "webhook", "A fail-closed webhook without ready pods rejects requests"},
+    {Cause::kQuorum, "quorum", "One failure takes the quorum"},
+    {Cause::kLocalVolume, "local-volume", "A local volume ties the pod to its node"},
+    {Cause::kZonalVolume, "zonal-volume", "A zonal volume ties the pod to its zone"},
+    {Cause::kVolumeInUse, "volume-in-use", "Its ReadWriteOnce volume is attached to another node"},
+    {Cause::kNoRoom, "no-room", "The other nodes have no room"},
+    {Cause::kPdbBlocks, "pdb-blocks", "A PDB blocks the drain"},
+    {Cause::kProtected, "do-not-disrupt", "An annotation blocks the replacement of its node"},
+    {Cause::kTerminating, "terminating", "An evicted pod does not terminate"},
+    {Cause::kOneZone, "one-zone", "All ready replicas are in one zone"},
+    {Cause::kOneNode, "one-node", "All ready replicas are on one node"},
+    {Cause::kBelowFloor, "below-floor", "One failure takes too many replicas"},
+    {Cause::kOnePod, "one-pod", "Clients depend on one particular replica"},
+    {Cause::kNoPdb, "no-pdb", "No PDB keeps enough replicas ready during the drain"},
+    {Cause::kOneReplica, "one-replica", "There is only one replica"},
+    {Cause::kNoController, "no-controller", "No controller replaces the pod"},
+    {Cause::kUnschedulable, "unschedulable", "A pod fits on no node even before a failure"},
+    {Cause::kConstraints, "constraints", "Scheduling constraints exclude all other nodes"},
+    {Cause::kPreempted, "preempted", "Pods of a higher priority preempt all replicas"},
+    {Cause::kNotCreated, "not-created", "Its controller does not create all pods"},
+    {Cause::kOther, "other", "Its pods are all removed, or do not become ready"},
+};
+
+constexpr const char* kEffectNames[] = {"control-plane", "dns",     "webhook",
+                                        "exposed",       "service", "other"};
+constexpr const char* kLevelNames[] = {"fail", "inconclusive", "note"};
+
+template <class Table, class Name = std::identity>
+std::ptrdiff_t index_named(const json::value& name, const Table& table, Name name_in = {}) {
+    const auto* found = std::ranges::find(table, std::string_view(name.as_string()), name_in);
+    if (found == std::end(table)) throw std::invalid_argument("unknown name");
+    return found - table;
+}
+
+Doubt doubt_named(const json::value& name) {
+    const auto doubt = parse_doubt(std::string(name.as_string()));
+    if (!doubt) throw std::invalid_argument(doubt.error().message);
+    return *doubt;
+}
+
+// The scheduler may choose any of these for the same manifests.
+Cause ignoring_placement(Cause cause) {
+    return cause == Cause::kOneNode ? Cause::kOneZone : cause;
+}
+
+}  // namespace
+
+json::object Finding::to_json() const {
+    return {{"name", workload},
+            {"effect", kEffectNames[static_cast<int>(effect)]},
+            {"level", kLevelNames[static_cast<int>(level)]},
+            {"known", is_known},
+            {"assumption", doubt ? json::value(doubt_name(*doubt)) : nullptr},
+            {"group", group},
+            {"floor", floor},
+            {"fewestReady", fewest_ready},
+            {"downSeconds", down_seconds},
+            {"recovers", recovers},
+            {"blocksDrain", blocks_drain},
+            {"losesData", loses_data},
+            {"detail", detail}};
+}
+
+Finding Finding::from_json(const json::value& cause, const json::value& row) {
+    Finding out{.workload = std::string(row.at("name").as_string()),
+                .cause = kCauses[index_named(cause, kCauses, &CauseText::name)].cause,
+                .down_seconds = row.at("downSeconds").to_number<double>(),
+                .recovers = row.at("recovers").as_bool(),
+                .blocks_drain = row.at("blocksDrain").as_bool()};
+    // Earlier releases wrote only those fields.
+    if (!row.as_object().contains("level")) return out;
+    out.effect = static_cast<Effect>(index_named(row.at("effect"), kEffectNames));
+    out.level = static_cast<Level>(index_named(row.at("level"), kLevelNames));
+    out.is_known = row.at("known").as_bool();
+    if (!row.at("assumption").is_null()) out.doubt = doubt_named(row.at("assumption"));
+    out.group = std::string(row.at("group").as_string());
+    out.floor = row.at("floor").to_number<int>();
+    out.fewest_ready = row.at("fewestReady").to_number<int>();
+    out.loses_data = row.at("losesData").as_bool();
+    out.detail = std::string(row.at("detail").as_string());
+    return out;
+}
+
+json::object cause_json(Cause cause) {
+    const CauseText& text = *std::ranges::find(kCauses, cause, &CauseText::cause);
+    return {{"cause", text.name}, {"title", text.title}, {"workloads", json::array()}};
+}
+
+json::array causes_json(const std::vector<Finding>& findings) {
+    std::map<Cause, json::array> rows;
+    for (const Finding& finding : findings)
+        rows[finding.cause].push_back(finding.to_json());
+    json::array out;
+    for (auto& [cause, list] : rows)
+        out.emplace_back(cause_json(cause)).at("workloads") = std::move(list);
+    return out;
+}
+
+std::vector<Finding> findings_in(const json::value& causes) {
+    std::vector<Finding> out;
+    for (const auto& group : causes.as_array())
+        for (const auto& row : group.at("workloads").as_array())
+            out.push_back(Finding::from_json(group.at("cause"), row));
+    return out;
+}
+
+base::Result<Baseline> Baseline::read(const std::string& file) {
+    TRY(const std::string text, base::read_file(file));
+    const json::value report = api::parse_json(text).value_or(nullptr);
+    Baseline out;
+    try {
+        for (const auto& run : report.at("runs").as_array())
+            for (const Finding& finding : findings_in(run.at("causes")))
+                out.findings.emplace(finding.workload, finding);
+        for (const auto& row : report.at("check").at("leftOut").as_array())
+            if (const auto* assumption = row.as_object().if_contains("assumption"))
+                for (const auto& name : row.at("names").as_array())
+                    out.doubts.emplace(doubt_named(*assumption), name.as_string());
+    } catch (const std::exception&) {
+        return base::invalid_argument(file + " is not a report of coxswain simulate check -o json");
+    }
+    return out;
+}
+
+bool Baseline::has(const Finding& finding) const {
+    const auto [first, last] = findings.equal_range(finding.workload);
+    return std::any_of(first, last, [&](const auto& entry) {
+        const Finding& old = entry.second;
+        return ignoring_placement(old.cause) == ignoring_placement(finding.cause) &&
+               old.level <= finding.level && (finding.recovers || !old.recovers) &&
+               (old.blocks_drain || !finding.blocks_drain) &&
+               (old.down_seconds > 0 || finding.down_seconds == 0);
+    });
+}
+
+}  // namespace simulate
