@@ -111,6 +111,12 @@ std::string api_url(const Keyring& keyring, const std::string& own) {
     return own;
 }
 
+base::Result<std::string> decode_cluster_key(std::string text) {
+    // White space, byte order marks, and the other halves of UTF-16's characters.
+    std::erase_if(text, [](unsigned char c) { return c <= ' ' || c >= 0x80; });
+    return base::base64_decode(text);
+}
+
 std::string HostFiles::api_authority() const {
     const auto own = open_keyring();
     return own && own->is_adopted ? users_authority() : authority();
@@ -143,9 +149,7 @@ std::string HostFiles::key_for(std::string_view sealed, const std::string& clust
 
 base::Result<std::string> HostFiles::cluster_key() const {
     TRY(std::string text, base::read_file(path("cluster.key")));
-    while (!text.empty() && text.back() == '\n')
-        text.pop_back();
-    auto key = base::base64_decode(text);
+    auto key = decode_cluster_key(std::move(text));
     if (!key) return key.error().with_context(path("cluster.key"));
     return key;
 }
@@ -219,7 +223,9 @@ base::Result<std::vector<std::string>> HostFiles::refresh(Keyring keyring, const
         TRY_VOID(write(file, pair.key + pair.certificate, kSecret));
     }
     const auto current = base::read_file(kubeconfig());
-    const bool is_current = written.empty() && current && !is_kubeconfig_revoked(keyring, *current);
+    const bool is_current = written.empty() && current &&
+                            current->find(host.api_url) != std::string::npos &&
+                            !is_kubeconfig_revoked(keyring, *current);
     TRY_VOID(write(revoked(), keyring.revoked.encode(), kSecret));
     if (is_current) return written;
     net::CertificateSpec admin;

@@ -81,6 +81,9 @@ class HostFiles {
     std::string directory_;
 };
 
+// The text of a cluster.key, also as an editor or a password manager returns it.
+base::Result<std::string> decode_cluster_key(std::string text);
+
 // What a master's certificate says.
 net::CertificateSpec master_spec(const Keyring& keyring, const HostIdentity& host,
                                  const Lifetimes& lifetimes);

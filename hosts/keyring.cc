@@ -93,6 +93,7 @@ constexpr std::string_view kHandoverPrefix = "coxswain-handover ";
 // Throws if a field is missing or has the wrong type.
 void read_optional_fields(const json::object& root, Keyring* out) {
     if (!root.contains("serial")) return;
+    if (root.contains("rollouts")) out->rollouts = root.at("rollouts").as_string();
     out->admin_group = root.at("adminGroup").as_string();
     out->revoked = net::Revocations::decode(root.at("revoked").as_string()).value();
     out->serial = root.at("serial").as_int64();
@@ -197,6 +198,7 @@ base::Result<std::string> seal_keyring(const Keyring& k, std::string_view cluste
         {"accountPublicKeys", k.account_public_keys},
         {"accounts", k.accounts},
         {"names", to_json(k.names)},
+        {"rollouts", k.rollouts},
         {"settings", to_json(k.settings)}};
     TRY(const std::string sealed, base::seal(cluster_key, json::serialize(text)));
     return (k.handover.empty() ? "" : std::string(kHandoverPrefix) + k.handover + "\n") + sealed;

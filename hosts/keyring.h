@@ -42,6 +42,8 @@ struct Keyring {
     std::string accounts;               // PEM, private: signs the tokens of service accounts
     std::vector<std::string> names;     // of the API beside each master's own: host or host:port
     std::vector<std::string> settings;  // "key: value", in every master's configuration
+    // JSON (hosts/lifecycle/spec/convergence.h). An earlier release that seals the keyring drops it.
+    std::string rollouts = "{}";
     SecretKeys secrets;
     std::string admin_group = "system:masters";  // of admin.kubeconfig
 

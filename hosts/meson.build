@@ -17,16 +17,19 @@ sources = files(
   'lifecycle/config_check.cc', 'lifecycle/cluster_relocation.cc', 'lifecycle/manifests.cc', 'lifecycle/local/owned.cc',
   'lifecycle/local/port_reservation.cc')
 sources += files(
-  'lifecycle/kubeadm_config.cc', 'lifecycle/live_cluster.cc', 'lifecycle/spec/spec.cc', 'lifecycle/spec/trial.cc',
+  'lifecycle/derived_objects.cc', 'lifecycle/live_cluster.cc', 'lifecycle/spec/spec.cc', 'lifecycle/spec/trial.cc',
   'lifecycle/agent/cluster_lock.cc', 'lifecycle/agent/configuration.cc', 'lifecycle/agent/inspection.cc',
   'lifecycle/agent/node_agent.cc', 'lifecycle/agent/node_call.cc', 'lifecycle/agent/server_probe.cc',
   'lifecycle/backup/restore_in_place.cc', 'lifecycle/backup/s3_bucket.cc', 'lifecycle/backup/s3_signature.cc',
   'lifecycle/backup/staged_restore.cc', 'lifecycle/backup/uploader.cc', 'lifecycle/backup/remote_snapshots.cc',
   'lifecycle/doctor/api_facts.cc', 'lifecycle/doctor/diagnose.cc', 'lifecycle/doctor/gather.cc', 'lifecycle/doctor/output.cc',
   'lifecycle/spec/plan.cc', 'lifecycle/spec/rollout.cc', 'lifecycle/vip.cc', 'lifecycle/haproxy_sync.cc',
-  'lifecycle/doctor/health_gate.cc', 'lifecycle/addons.cc', 'lifecycle/upgrade.cc', 'lifecycle/kubernetes_upgrade.cc', 'lifecycle/quarantine.cc')
+  'lifecycle/engine/operation.cc', 'lifecycle/engine/rolling_change.cc', 'lifecycle/agent/follower.cc',
+  'lifecycle/spec/convergence.cc', 'lifecycle/spec/setting_classes.cc', 'lifecycle/network_probes.cc',
+  'lifecycle/doctor/diagnose_hosts.cc', 'lifecycle/doctor/diagnose_api.cc', 'lifecycle/backup/snapshot_objects.cc',
+  'lifecycle/addons.cc', 'lifecycle/upgrade.cc', 'lifecycle/kubernetes_upgrade.cc', 'lifecycle/quarantine.cc')
 lifecycle_lib = static_library('hosts_lifecycle', joined ? run_command(join, sources, check: true).stdout().strip().split('\n') : sources,
-  link_with: secretbox_lib, override_options: cold, dependencies: [hosts_dep, kv_admin_dep, client_dep, dep_libyaml])
+  link_with: secretbox_lib, override_options: cold, dependencies: [hosts_dep, kv_admin_dep, client_dep, dep_libyaml, dependency('zlib', include_type: 'system')])
 lifecycle_dep = declare_dependency(link_with: lifecycle_lib, dependencies: [hosts_dep, kv_admin_dep, client_dep])
 
 # From kubeadm and back.

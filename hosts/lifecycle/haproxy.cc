@@ -61,6 +61,7 @@ constexpr const char* kBackend = R"(backend {name}
     http-check expect status 200
     http-check disable-on-404
     timeout check {timeout}ms
+    timeout connect {connect}ms
     default-server check {times} fall 2 on-marked-down shutdown-sessions
 )";
 
@@ -140,7 +141,9 @@ peers balancers
 // The script asks HAProxy, and stays on the connection for most of its second: it ends when HAProxy
 // does. After a reload another HAProxy is there. Both hosts have the same priority: who has the
 // address keeps it when the other one comes back, since each move breaks all connections. Where
-// both lose the masters, it stays, too.
+// both lose the API servers for a moment, it stays, too. But a host that is cut off hears of no
+// higher priority, so the script without a weight takes the address from it, and the remaining
+// holder keeps announcing itself.
 constexpr const char* kKeepalived =
     R"(# Use this file on both hosts. The virtual IP goes to a host whose HAProxy reaches an API server.
 global_defs {{
@@ -157,17 +160,27 @@ vrrp_script haproxy {{
     fall 1
     rise 1
 }}
+vrrp_script backends {{
+    script "/bin/bash -c 'exec 3<>/dev/tcp/127.0.0.1/{port} && echo GET / HTTP/1.0 >&3 && echo >&3 && read -t 1 -u 3 v s r && test $s = 200'"
+    interval 1
+    timeout 3
+    fall 3
+    rise 1
+    init_fail
+}}
 vrrp_instance kubernetes {{
     state BACKUP
     interface {interface}
     virtual_router_id {router_id}
     priority {priority}
     advert_int 0.2
+    garp_master_refresh 2
     virtual_ipaddress {{
         {address}
     }}
     track_script {{
         haproxy
+        backends
     }}
 {on_arrival}}}
 )";
@@ -209,6 +222,7 @@ struct CheckTimes {
     std::int64_t interval, retry_interval, while_down;
     std::int64_t window;
     int rise;
+    std::int64_t connect;  // of a client's connection
 };
 
 std::string backend(const HaproxyOptions& options, const char* name, const CheckTimes& times) {
@@ -219,7 +233,7 @@ std::string backend(const HaproxyOptions& options, const char* name, const Check
         "abns@coxswain-{}-{}", base::hex_encode(base::sha256(options.bind)).substr(0, 8), name);
     // The timeouts of check_path() end a check before this one does.
     return fmt::format(kBackend, arg("name", name), arg("relay", relay),
-                       arg("timeout", 10 * times.window),
+                       arg("timeout", 10 * times.window), arg("connect", times.connect),
                        arg("times", fmt::format("inter {}ms fastinter {}ms downinter {}ms rise {}",
                                                 times.interval, times.retry_interval,
                                                 times.while_down, times.rise)),
@@ -255,8 +269,9 @@ std::string check_path(const HaproxyOptions& options, const CheckPath& path) {
 std::string checked_backends(const HaproxyOptions& options) {
     const std::int64_t patience = options.patience.count(), interval = patience / kChecks;
     const std::int64_t slow = std::max<std::int64_t>(2000, patience);
-    return backend(options, "masters", {interval, 20, interval, patience * 3 / 4, 5}) + kQuickRules +
-           backend(options, "slow_masters", {1000, 1500, 500, 1600, 1}) + kPatientRules +
+    return backend(options, "masters", {interval, 20, interval, patience * 3 / 4, 5, 500}) +
+           kQuickRules +
+           backend(options, "slow_masters", {1000, 1500, 500, 1600, 1, slow}) + kPatientRules +
            check_path(options, {"first_check", 2 * patience, patience * 7 / 10}) +
            check_path(options, {"second_check", interval, interval, "never"}) +
            check_path(options, {"slow_check", slow, slow});

@@ -134,6 +134,21 @@ base::Result<std::string> make_join_line(const MasterHost& host, int uses,
                        digest);
 }
 
+base::Result<hosts::Keyring> stored_keyring(const MasterHost& host, std::vector<std::string> urls,
+                                            base::Millis timeout) {
+    TRY(Target store, host_target(host, std::move(urls)));
+    store.timeout = timeout;
+    pb::RangeRequest request;
+    request.set_key(std::string(hosts::kKeyringKey));
+    const auto found = call_at<pb::RangeResponse>(store, "/etcdserverpb.KV/Range", request);
+    if (!found)
+        return found.error().with_context(
+            "cannot read the specification, which needs a quorum (see coxctl doctor)");
+    if (found->kvs().empty()) return base::not_found("the datastore has no keyring");
+    TRY(const std::string key, host.files().cluster_key());
+    return hosts::open_keyring(found->kvs(0).value(), key);
+}
+
 base::Result<hosts::Keyring> change_keyring(
     const MasterHost& host, const std::function<base::Status(hosts::Keyring*)>& change,
     const std::string& new_cluster_key) {

@@ -36,6 +36,11 @@ base::Status confirm_client_url(const MasterHost& host);
 base::Result<std::string> make_join_line(const MasterHost& host, int uses,
                                          std::chrono::seconds life, const char* command = "join");
 
+// The keyring in the datastore, which needs a quorum. `urls` is as for host_target().
+base::Result<hosts::Keyring> stored_keyring(const MasterHost& host,
+                                            std::vector<std::string> urls = {},
+                                            base::Millis timeout = base::Millis(5000));
+
 // Changes the keyring in the store, and on this host; the other masters follow. `change` may be
 // called again when another master changed it meanwhile. `new_cluster_key`, if set, seals it from
 // now on, and `change` must set the handover.

@@ -3,11 +3,11 @@
 #include <algorithm>
 
 #include "hosts/lifecycle/config_check.h"
+#include "hosts/lifecycle/derived_objects.h"
 #include "hosts/lifecycle/doctor/api_facts.h"
-#include "hosts/lifecycle/kubeadm_config.h"
 #include "hosts/lifecycle/progress.h"
 #include "hosts/lifecycle/retry.h"
-#include "hosts/lifecycle/spec/plan.h"
+#include "hosts/lifecycle/spec/rollout.h"
 
 namespace tools {
 namespace {
@@ -20,13 +20,12 @@ base::Status check_kubelet_skew(const MasterHost& host, api::Release target, bas
                            std::chrono::steady_clock::now() + timeout};
     TRY(const auto kubelets, prober.kubelets());
     const api::Release oldest{target.minor - api::kMaxKubeletSkew};
-    for (const auto& [key, nodes] : kubelets.as_object()) {
-        const std::string version = key;
+    for (const auto& [version, nodes] : kubelets.by_version) {
         // No kubelet has registered a Node without a version.
         if (version.empty() || api::release_of_version(version) >= oldest) continue;
         out->push_back(fmt::format(
             "the kubelet {:?} runs on {} of the Nodes, such as {}; upgrade it to {} or later",
-            version, nodes.as_array().size(), string_at(nodes, "/0"), oldest.text()));
+            version, nodes.size(), nodes.front(), oldest.text()));
     }
     return {};
 }
@@ -40,30 +39,22 @@ base::Status check_stored_objects(const MasterHost& host, api::Release target, B
     return {};
 }
 
-base::Status check_cluster(const MasterHost& host, api::Release target,
-                           const UpgradeOptions& options) {
-    say("checking the kubelets and the stored objects for Kubernetes {}", target.text());
-    Blockers blockers;
-    TRY_VOID(check_kubelet_skew(host, target, options.timeout, &blockers));
-    if (const auto checked = check_stored_objects(host, target, &blockers); !checked)
-        return checked.error().with_context("nothing was changed: for Kubernetes " + target.text());
-    for (const std::string& blocker : blockers)
-        say("{}", blocker);
-    if (blockers.empty() || options.force) return {};
-    return base::Error(base::Code::kFailedPrecondition,
-                       "nothing was changed: correct the problems above, or add --force");
-}
-
 }  // namespace
+
+base::Status add_upgrade_hazards(const MasterHost& host, api::Release target, base::Millis timeout,
+                                 std::vector<std::string>* hazards) {
+    say("checking the kubelets and the stored objects for Kubernetes {}", target.text());
+    TRY_VOID(check_kubelet_skew(host, target, timeout, hazards));
+    const auto checked = check_stored_objects(host, target, hazards);
+    return checked ? checked : checked.error().with_context("for Kubernetes " + target.text());
+}
 
 base::Status upgrade_kubernetes(const MasterHost& host, const UpgradeOptions& options) {
     TRY_VOID(host.check_not_standby());
     const auto target = api::parse_release(options.kubernetes);
     if (!target) return target.error().with_context("--kubernetes");
-    const RolloutOptions rollout{
-        .release = *target, .dry_run = options.dry_run, .timeout = options.timeout};
-    TRY(const RolloutPlan plan, plan_rollout(host, rollout));
-    if (plan.from != plan.to) TRY_VOID(check_cluster(host, *target, options));
+    RolloutOptions rollout{options};
+    rollout.release = *target;
     TRY_VOID(roll_out(host, rollout));
     if (options.dry_run) return {};
     TRY_VOID(retry_for(base::Millis(10'000), [&] { return update_kubeadm_config(host); }));

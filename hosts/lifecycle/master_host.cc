@@ -21,6 +21,7 @@
 #include "hosts/lifecycle/http_call.h"
 #include "hosts/lifecycle/own_address.h"
 #include "hosts/lifecycle/settings.h"
+#include "hosts/lifecycle/spec/convergence.h"
 #include "hosts/lifecycle/systemd_unit.h"
 #include "hosts/lifecycle/vip.h"
 #include "kvstore/admin/known_peers.h"
@@ -79,15 +80,19 @@ base::Status check_port(const std::string& host, std::uint16_t port, const char*
         flag, port, host));
 }
 
-// Whether there is more in a directory than what a host that did not get to join has left, and
-// snapshots of a master that was.
-bool has_files(const std::string& directory) {
+// Those that coxctl and the server create in the host directory.
+constexpr const char* kOwnFiles[] = {
+    "config.yaml", "cluster.key", "keyring", "ca.crt", "users-ca.crt", "master.pem",
+    "kubelet-client.pem", "sa.key", "admin.kubeconfig", "config.trial", "config.previous",
+    "config.rejected", "revoked", "node.key", kKnownPeersFile, hosts::kMigrationFile};
+
+// The data directory may be a mount point.
+std::vector<fs::path> data_entries(const std::string& directory) {
+    std::vector<fs::path> out;
     std::error_code ec;
     for (const auto& entry : fs::directory_iterator(directory, ec))
-        if (entry.path().filename() != kJoining && entry.path().filename() != "state" &&
-            entry.path().extension() != ".tmp")
-            return true;
-    return false;
+        if (entry.path().filename() != "lost+found") out.push_back(entry.path());
+    return out;
 }
 
 // What a configuration says of them.
@@ -116,12 +121,13 @@ base::Result<MasterHost> MasterHost::plan(HostOptions o, const std::vector<std::
     TRY(o.state, absolute_path(o.state, "--state-dir"));
     if (o.name.empty()) o.name = host_name();
     TRY_VOID(hosts::check_master_name(o.name));
-    if (has_files(o.directory))
-        return refused(
-            fmt::format("--dir {} is not empty: this host is already a control-plane node; run "
-                        "coxctl leave to remove it from its cluster",
-                        o.directory));
-    if (has_files(o.state + "/data"))
+    for (const char* name : kOwnFiles)
+        if (std::error_code ignored; fs::exists(o.directory + "/" + name, ignored))
+            return refused(fmt::format(
+                "{}/{} exists: this host is already a control-plane node; run coxctl leave to "
+                "remove it from its cluster, with --force if its setup was interrupted",
+                o.directory, name));
+    if (!data_entries(o.state + "/data").empty())
         return refused(
             fmt::format("{}/data is not empty: it contains the data of an earlier control-plane "
                         "node; move it away if it is no longer needed",
@@ -163,6 +169,10 @@ base::Result<MasterHost> MasterHost::open(const std::string& directory) {
         return net::Endpoint::parse(config.text(key)).value_or(net::Endpoint());
     };
     o.name = config.text("name");
+    // The service can write this file, and root puts these into commands and units.
+    if (auto valid = hosts::check_master_name(o.name); !valid)
+        return valid.error().with_context(file);
+    TRY_VOID(check_storable_path(file + ": data-dir", config.text("data-dir")));
     o.state = fs::path(config.text("data-dir")).parent_path();
     const auto peer = endpoint("advertise-peer");
     o.address = peer.host;
@@ -177,7 +187,10 @@ base::Result<MasterHost> MasterHost::open(const std::string& directory) {
 
 base::Result<Spec> MasterHost::settings() const {
     TRY(const std::string text, base::read_file(config_file()));
-    return parse_spec(text, config_file());
+    TRY(Spec config, parse_spec(text, config_file()));
+    TRY(Spec out, read_overrides(options_.directory));
+    out.merge(config);
+    return out;
 }
 
 std::vector<std::string> MasterHost::stores() const {
@@ -251,14 +264,13 @@ base::Status MasterHost::write_configuration(const hosts::Keyring& keyring,
         if (!has_key(how, flag)) text += flag + ": " + value + "\n";
     text += how;
     TRY(const Spec spec, spec_from_lines(keyring.settings));
-    if (keyring.is_adopted)
-        for (const auto& [flag, file] : files_.adopted_settings())
-            if (!spec.contains(flag)) text += flag + ": " + api::json_quote(file) + "\n";
     TRY_VOID(install_spec_files(spec, options_.directory));
-    Spec shared = resolve_spec(spec, {options_.directory, options_.state});
+    Spec shared = resolve_spec(spec, {options_.directory, options_.state, keyring.is_adopted});
     // Earlier releases accepted these in --set, and ignored them.
     std::erase_if(shared, [](const auto& entry) { return is_per_host(entry.first); });
     text += spec_text(shared);
+    // The `coxctl leave` of an earlier release does not know it.
+    ::unlink(files_.path(kAppliedFile).c_str());
     return base::write_file_atomic(config_file(), text, 0600);
 }
 
@@ -340,12 +352,31 @@ base::Status MasterHost::write_unit(const std::string& program) const {
 }
 
 base::Status MasterHost::write_drop_in() const {
-    TRY(const std::string text, base::read_file(config_file()));
-    TRY(const Settings config, parse_settings(text, config_file()));
-    std::vector<std::string> directories{
-        options_.directory, options_.state, config.text("data-dir"), config.text("snapshot-dir"),
-        fs::path(config.text("audit-log-path")).parent_path().string()};
-    std::erase_if(directories, [](const std::string& path) { return !path.starts_with('/'); });
+    TRY(const Spec config, settings());
+    const std::string data = setting_of(config, "data-dir");
+    std::error_code ec;
+    // Only root writes these.
+    std::string granted;
+    for (const auto& entry : fs::directory_iterator(unit_file() + ".d", ec))
+        granted += base::read_file(entry.path()).value_or("") + "\n";
+    std::vector<std::string> directories{options_.directory};
+    for (const std::string& path :
+         {options_.state, data, setting_of(config, "snapshot-dir"),
+          fs::path(setting_of(config, "audit-log-path")).parent_path().string()}) {
+        if (!path.starts_with('/')) continue;
+        if (is_granted(path, granted)) {
+            directories.push_back(path);
+            continue;
+        }
+        // Or the service could redirect a symbolic link afterwards.
+        directories.push_back(fs::weakly_canonical(path, ec));
+        if (ec) return base::errno_error(ec.value(), path);
+        // Without a drop-in, no sandboxed service has run yet.
+        const auto allowed = granted.empty()
+                                 ? check_storable_path("a directory", directories.back())
+                                 : check_writable_grant(directories.back(), granted);
+        if (!allowed) return allowed.error().with_context(config_file());
+    }
     // systemd can only open up what exists.
     for (const auto& directory : directories)
         TRY_VOID(base::make_directories(directory, 0700));
@@ -353,7 +384,7 @@ base::Status MasterHost::write_drop_in() const {
     // The VIP's service runs what it finds there, with more privileges than the server has.
     TRY_VOID(base::make_directories(vip_directory(*this), 0700));
     return base::write_file_atomic(
-        drop_in_file(), paths_drop_in(config.text("data-dir"), directories, vip_directory(*this)));
+        drop_in_file(), paths_drop_in(data, directories, vip_directory(*this)));
 }
 
 // The server rejects a repeated key. Two kinds are not the operator's to fix: those that an earlier
@@ -380,6 +411,15 @@ bool MasterHost::runs() const {
     if (!has_systemd()) return daemon().pid() != 0;
     // It is activating until the API server is ready.
     return bool(run_in_shell("systemctl is-active " + unit() + " | grep -qxE 'active|activating'"));
+}
+
+bool MasterHost::starts_at_boot(bool with_vip) const {
+    const auto is_enabled = [this](const char* suffix) {
+        std::error_code ignored;
+        return fs::is_symlink(fmt::format("{}multi-user.target.wants/{}{}", kUnits, unit(), suffix),
+                              ignored);
+    };
+    return !has_systemd() || (is_enabled(".service") && (!with_vip || is_enabled("-vip.service")));
 }
 
 base::Status MasterHost::restart() const {
@@ -456,10 +496,8 @@ base::Status MasterHost::forget() const {
         if (entry.path().filename().string().starts_with("cluster.key.before-"))
             fs::remove(entry.path(), ignored);
     remove_unused_spec_files(options_.directory, "");
-    for (const char* name : {"config.yaml", "cluster.key", "keyring", "ca.crt", "users-ca.crt",
-                             "master.pem", "kubelet-client.pem", "sa.key", "admin.kubeconfig",
-                             "config.trial", "config.previous", "config.rejected",
-                             "revoked", "node.key", kKnownPeersFile, hosts::kMigrationFile}) {
+    fs::remove(files_.path(kAppliedFile), ignored);
+    for (const char* name : kOwnFiles) {
         std::error_code ec;
         fs::remove(files_.path(name), ec);
         if (ec) return base::unavailable("remove " + files_.path(name) + ": " + ec.message());
@@ -533,8 +571,11 @@ base::Status MasterHost::remove() const {
     if (has_systemd())
         for (const auto& file : {unit_file(), drop_in_file(), unit_file() + ".d"})
             fs::remove(file, ec);
-    fs::remove_all(data_dir(), ec);
-    if (ec) return base::unavailable("remove " + data_dir() + ": " + ec.message());
+    for (const fs::path& entry : data_entries(data_dir())) {
+        fs::remove_all(entry, ec);
+        if (ec) return base::unavailable("remove " + entry.string() + ": " + ec.message());
+    }
+    fs::remove(data_dir(), ec);
     fs::remove(daemon().log(), ec);
     fs::remove(options_.state + "/pid", ec);
     return forget();

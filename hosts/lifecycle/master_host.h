@@ -63,7 +63,7 @@ class MasterHost {
     const std::string& state() const { return options_.state; }
     std::string data_dir() const { return options_.state + "/data"; }
     std::string config_file() const { return files_.path("config.yaml"); }
-    // What that file says now.
+    // What that file and kOverridesFile say now.
     base::Result<Spec> settings() const;
     // For this host's store, and for its API, as this master.
     net::TlsFiles tls() const;
@@ -96,6 +96,8 @@ class MasterHost {
     // Makes `coxctl vip` run, also after a reboot, or ends that. start() and remove() call it.
     base::Status set_vip_service(bool is_wanted) const;
     bool runs() const;
+    // Whether its systemd units are enabled. Any thread.
+    bool starts_at_boot(bool with_vip) const;
     // Unavailable, with the end of its log, when it has ended or is not ready in time.
     base::Status wait_ready(base::Millis timeout) const;
     // Stops it and removes all that was made. Not the programs.

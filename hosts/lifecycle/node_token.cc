@@ -14,7 +14,7 @@
 #include "base/bytes.h"
 #include "base/sha256.h"
 #include "client/http_client.h"
-#include "hosts/lifecycle/kubeadm_config.h"
+#include "hosts/lifecycle/derived_objects.h"
 #include "hosts/lifecycle/retry.h"
 
 namespace tools {

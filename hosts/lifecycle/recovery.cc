@@ -9,6 +9,7 @@
 #include "base/file.h"
 #include "base/random.h"
 #include "base/seal.h"
+#include "hosts/lifecycle/backup/staged_restore.h"
 #include "hosts/lifecycle/host_store.h"
 #include "hosts/lifecycle/live_cluster.h"
 #include "hosts/lifecycle/progress.h"
@@ -49,15 +50,18 @@ base::Result<std::int64_t> revision_bump(const std::string& snapshot) {
 base::Status make_data(const MasterHost& host, const std::string& file) {
     RestoreRequest request;
     request.file = file;
-    request.data_dir = host.data_dir();
     request.name = host.name();
     request.token = base::hex_encode(base::random_bytes(8));
     request.advertise_peer = {host.peer_url()};
     TRY(request.bump_revision, revision_bump(file));
     request.mark_compacted = true;
-    TRY(const kvstore::Restored restored, restore_member(request));
-    say("restored {} keys as of revision {}", restored.snapshot.keys, restored.snapshot.revision);
-    return {};
+    return replace_data_directory(host.data_dir(), [&](const std::string& path) -> base::Status {
+        request.data_dir = path;
+        TRY(const kvstore::Restored restored, restore_member(request));
+        say("restored {} keys as of revision {}", restored.snapshot.keys,
+            restored.snapshot.revision);
+        return {};
+    });
 }
 
 base::Status start_and_tell(const MasterHost& host, const RecoveryOptions& flags) {
@@ -102,7 +106,9 @@ base::Result<kvstore::Salvaged> salvage_data(const MasterHost& host) {
 base::Status replace_data(const MasterHost& host, const kvstore::Salvaged& kept) {
     const std::string old = host.data_dir() + "-" + now_text();
     if (::rename(host.data_dir().c_str(), old.c_str()) != 0)
-        return base::errno_error(errno, "rename " + host.data_dir());
+        // A mount point cannot be moved, and `kept` has its content.
+        return errno == EBUSY ? make_data(host, kept.file)
+                              : base::errno_error(errno, "rename " + host.data_dir());
     if (auto made = make_data(host, kept.file); !made) {
         (void)::rename(old.c_str(), host.data_dir().c_str());
         return made;
@@ -128,9 +134,7 @@ base::Result<std::string> given_key(std::string text) {
     if (fs::exists(text, ignored)) {
         TRY(text, base::read_file(text));
     }
-    while (!text.empty() && text.back() == '\n')
-        text.pop_back();
-    const auto key = base::base64_decode(text);
+    const auto key = hosts::decode_cluster_key(text);
     if (!key || key->size() != base::kSealKeyBytes)
         return base::invalid_argument(
             "--cluster-key: expected the path of a cluster.key file, or its contents");
@@ -171,6 +175,13 @@ base::Status recover(const RecoveryOptions& flags) {
     TRY(MasterHost host, MasterHost::open(flags.host.directory));
     const std::set<std::string> remembered = remembered_members(host);
     if (!flags.force) TRY_VOID(check_quorum_is_lost(host, remembered));
+    if (flags.dry_run) {
+        fmt::print(
+            "stop the control plane on this host, and save its data in {}\ncreate a cluster from "
+            "that data, with {} as its only member\n{}\n",
+            host.state(), host.name(), host.describe_start());
+        return {};
+    }
     const bool ran = host.runs();
     TRY_VOID(host.stop());
     auto kept = salvage_data(host);

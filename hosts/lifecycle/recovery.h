@@ -19,7 +19,7 @@ struct RecoveryOptions {
     std::string file;         // restore: the snapshot
     std::string cluster_key;  // restore: the path of cluster.key, or its contents
     int masters = 3;          // planned number of control-plane nodes
-    bool dry_run = false;     // restore: only check, and print the steps
+    bool dry_run = false;     // only check, and print the steps
 };
 
 // From this node's own data. FailedPrecondition while the old cluster has quorum.

@@ -193,7 +193,7 @@ RunbookPage old_ca(const RunbookFacts& facts) {
     return {"old-ca",
             "A CA must no longer be trusted",
             "Certificates of unknown holders exist, or a policy limits the age of CAs.",
-            {{facts.host, "coxctl certs renew --authority", "/ca.crt", ""},
+            {{facts.host, "coxctl certs renew --authority", "/master.pem", ""},
              {facts.host, "coxctl revoke old-cas --force", "revoked the old CAs",
               "First issue new kubeconfigs, and follow the worker-credentials page."}},
             "Repeat the first step of that page, so that kubelets reject the old CA too."};

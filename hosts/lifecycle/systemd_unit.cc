@@ -1,6 +1,9 @@
 #include "hosts/lifecycle/systemd_unit.h"
+#include "hosts/lifecycle/settings.h"
 
 #include <fmt/format.h>
+#include <algorithm>
+#include <filesystem>
 
 #include <boost/algorithm/string/replace.hpp>
 
@@ -70,10 +73,12 @@ ConditionPathExists={condition}
 StartLimitIntervalSec=0
 
 [Service]
+ExecStartPre=+/bin/mkdir -p -m 700 {files_argument}
 ExecStart={program} vip --dir {directory} --files {files_argument}
 Restart=always
 RestartSec=1
 KillMode=mixed
+OOMScoreAdjust=-900
 LimitNOFILE=1048576
 
 ProtectSystem=strict
@@ -82,7 +87,7 @@ ReadWritePaths={files}
 TemporaryFileSystem=/run
 BindReadOnlyPaths=-/run/systemd/resolve -/run/NetworkManager -/run/resolvconf -/run/systemd/journal
 CapabilityBoundingSet=CAP_NET_ADMIN CAP_NET_RAW CAP_NET_BIND_SERVICE
-CapabilityBoundingSet=CAP_SETUID CAP_SETGID CAP_SYS_CHROOT CAP_KILL
+CapabilityBoundingSet=CAP_SETUID CAP_SETGID CAP_SYS_CHROOT CAP_KILL CAP_SYS_NICE
 NoNewPrivileges=yes
 DevicePolicy=closed
 ProtectControlGroups=yes
@@ -121,13 +126,38 @@ std::string vip_unit(const std::string& coxctl, const std::string& directory,
                      const std::string& files) {
     return fmt::format(
         kVipUnitTemplate, fmt::arg("condition", without_specifiers(coxctl)),
-        fmt::arg("program", unit_word(coxctl)), fmt::arg("files", unit_word(files)),
+        fmt::arg("program", unit_word(coxctl)), fmt::arg("files", unit_word("-" + files)),
         fmt::arg("files_argument", boost::replace_all_copy(unit_word(files), "$", "$$")),
         fmt::arg("directory", boost::replace_all_copy(unit_word(directory), "$", "$$")));
 }
 
 bool unit_runs(const std::string& unit, const std::string& program) {
     return unit.find("ExecStart=" + unit_word(program) + " ") != unit.npos;
+}
+
+bool is_granted(const std::string& path, const std::string& granted) {
+    const auto has = [&](const std::string& word) {
+        return granted.find("\nReadWritePaths=" + unit_word(word) + "\n") != granted.npos;
+    };
+    return path.find('\n') == path.npos && (has(path) || has("-" + path));
+}
+
+base::Status check_writable_grant(const std::string& path, const std::string& granted) {
+    TRY_VOID(check_storable_path(fmt::format("{:?}", path), path));
+    const auto is_below = [&](const char* root) { return (path + "/").starts_with(root); };
+    constexpr const char* kForData[] = {"/etc/coxswain/", "/var/lib/coxswain/", "/var/log/",
+                                        "/var/backups/"};
+    constexpr const char* kOfOthers[] = {"//",     "/bin/", "/boot/", "/dev/",  "/etc/", "/home/",
+                                         "/lib",   "/opt/", "/proc/", "/root/", "/run/", "/sbin/",
+                                         "/snap/", "/sys/", "/usr/",  "/var/"};
+    if (std::ranges::any_of(kForData, is_below) || std::ranges::none_of(kOfOthers, is_below))
+        return {};
+    for (std::filesystem::path dir = path; dir.has_relative_path(); dir = dir.parent_path())
+        if (is_granted(dir, granted)) return {};
+    return base::invalid_argument(
+        fmt::format("{} is a system directory. If the service should write there, allow it with "
+                    "systemctl edit and the line ReadWritePaths={}",
+                    path, unit_word(path)));
 }
 
 std::string paths_drop_in(const std::string& data_dir, const std::vector<std::string>& writable,

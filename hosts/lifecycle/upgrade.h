@@ -5,22 +5,19 @@
 
 #include <string>
 
-#include "hosts/lifecycle/master_host.h"
+#include "hosts/lifecycle/engine/rolling_change.h"
 
 namespace tools {
 
-struct UpgradeOptions {
+struct UpgradeOptions : RollingOptions {
     std::string kubernetes;  // for upgrade_kubernetes(), instead of the next three
     std::string version;     // that `install` installs
     std::string install;
     std::string rollback;  // empty: stop at a failure
-    bool force = false;    // continue although a check fails
-    bool dry_run = false;
-    base::Millis timeout{120'000};  // for each node to become healthy after its command
 };
 
 // Saves a snapshot, and upgrades the members that run another version: one at a time, the leader
-// last, with a HealthGate between them. After a failure, it rolls back those that this call began.
+// last, as a RollingChange. After a failure, it rolls back those that this call began.
 base::Status upgrade_cluster(const MasterHost& host, const UpgradeOptions& options);
 
 // Saves the data from before an upgrade on this host, and prints the path.

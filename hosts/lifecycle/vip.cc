@@ -18,6 +18,7 @@
 #include "hosts/lifecycle/haproxy.h"
 #include "hosts/lifecycle/host_store.h"
 #include "hosts/lifecycle/http_call.h"
+#include "hosts/lifecycle/network_probes.h"
 #include "hosts/lifecycle/own_address.h"
 #include "hosts/lifecycle/progress.h"
 #include "hosts/lifecycle/shell.h"
@@ -51,9 +52,14 @@ base::Result<std::string> interface_for(const std::string& vip) {
     for (const ifaddrs* one = list; one != nullptr; one = one->ifa_next) {
         const std::string own = ip_bytes(one->ifa_addr), mask = ip_bytes(one->ifa_netmask);
         bool matches = own != vip && own.size() == vip.size() && mask.size() == vip.size();
-        for (std::size_t i = 0; matches && i < vip.size(); ++i)
+        bool is_network = true, is_broadcast = true;
+        for (std::size_t i = 0; matches && i < vip.size(); ++i) {
             matches = ((own[i] ^ vip[i]) & mask[i]) == 0;
-        if (matches) return std::string(one->ifa_name, std::strcspn(one->ifa_name, ":"));
+            is_network = is_network && std::uint8_t(vip[i] & ~mask[i]) == 0;
+            is_broadcast = is_broadcast && std::uint8_t(vip[i] | mask[i]) == 0xff;
+        }
+        if (matches && !is_network && !is_broadcast)
+            return std::string(one->ifa_name, std::strcspn(one->ifa_name, ":"));
     }
     return base::invalid_argument("it must be an unused address in one of this host's subnets");
 }
@@ -70,19 +76,24 @@ struct VipSetup {
     std::string keepalived;
 };
 
-base::Result<VipSetup> vip_setup(const Spec& settings) {
-    const std::string vip = setting_of(settings, "vip");
+base::Result<std::string> vip_bytes(const std::string& vip) {
     const bool is_v6 = vip.find(':') != vip.npos;
     std::string bytes(is_v6 ? 16 : 4, '\0');
     if (vip.find('\0') != vip.npos ||
         ::inet_pton(is_v6 ? AF_INET6 : AF_INET, vip.c_str(), bytes.data()) != 1)
         return base::invalid_argument("expected an IP address without a prefix length");
+    return bytes;
+}
+
+base::Result<VipSetup> vip_setup(const Spec& settings) {
+    const std::string vip = setting_of(settings, "vip");
+    TRY(const std::string bytes, vip_bytes(vip));
     TRY(const auto api, net::Endpoint::parse(setting_of(settings, "listen-api")));
     if (is_everywhere(api.host) || hosts::canonical_ip(api.host) == hosts::canonical_ip(vip))
         return base::invalid_argument(
             "the API server must listen on one other IP address (--address, listen-api)");
     VipSetup out;
-    out.vrrp.address = vip + (is_v6 ? "/128" : "/32");
+    out.vrrp.address = fmt::format("{}/{}", vip, 8 * bytes.size());
     TRY(out.vrrp.interface, interface_for(bytes));
     out.vrrp.router_id =
         int(std::strtol(setting_of(settings, "vip-router-id").c_str(), nullptr, 0));
@@ -150,6 +161,15 @@ base::Result<std::string> vip_haproxy_config(const MasterHost& host, const std::
                            base::hex_encode(base::sha256(text)) + kDigestCondition);
 }
 
+// HAProxy and keepalived keep running, so the VIP stays where it is.
+void execute_upgraded_program(const std::string& directory, const std::string& files) {
+    const fs::path program = fs::path(server_program()).replace_filename("coxctl");
+    std::error_code ec;
+    if (!fs::read_symlink("/proc/self/exe", ec).string().ends_with(" (deleted)")) return;
+    ::execl(program.c_str(), program.c_str(), "vip", "--dir", directory.c_str(), "--files",
+            files.c_str(), nullptr);
+}
+
 class VipService {
   public:
     explicit VipService(const std::string& directory)
@@ -212,6 +232,15 @@ base::Status check_vip(const Spec& settings) {
     return setup ? base::Status() : setup.error().with_context("--vip " + vip);
 }
 
+base::Status check_vip_is_free(const std::string& vip) {
+    TRY(const std::string bytes, vip_bytes(vip));
+    TRY(const std::string interface, interface_for(bytes));
+    const auto is_claimed = is_claimed_on_link(interface, bytes);
+    if (!is_claimed) return is_claimed.error().with_context("--vip " + vip);
+    if (!*is_claimed) return {};
+    return base::invalid_argument("--vip " + vip + ": another host already uses it");
+}
+
 std::string vip_directory(const MasterHost& host) {
     return host.state() + "/vip";
 }
@@ -230,6 +259,7 @@ base::Status serve_vip(const std::string& directory, std::string files) {
     while (g_vip_stops == 0) {
         while (::waitpid(-1, nullptr, WNOHANG) > 0) {
         }
+        execute_upgraded_program(directory, files);
         const base::Status done = service.update(directory);
         const std::string problem = done ? "" : done.error().message;
         if (const auto last = base::read_file(status); !last || *last != problem) {

@@ -14,6 +14,9 @@ namespace tools {
 // the VIP's subnet, and has the two programs. Any thread.
 base::Status check_vip(const Spec& settings);
 
+// InvalidArgument if a host responds at that address. Needs root.
+base::Status check_vip_is_free(const std::string& vip);
+
 // Runs until SIGTERM or SIGINT, and then releases the VIP. It follows changes of config.yaml. While
 // this node's member is down, HAProxy keeps the last known backends. Main thread.
 // The server can write config.yaml, so a service manager pins vip_directory() with `files`.

@@ -1,7 +1,9 @@
 #include <gtest/gtest.h>
 
 #include "base/file.h"
+#include "hosts/host_files.h"
 #include "hosts/lifecycle/backup/s3_bucket.h"
+#include "hosts/lifecycle/backup/snapshot_objects.h"
 #include "hosts/lifecycle/backup/staged_restore.h"
 #include "hosts/lifecycle/temporary_directory.h"
 
@@ -32,6 +34,31 @@ TEST(S3, MalformedLocationsAreRejected) {
         EXPECT_FALSE(S3Bucket::open({url})) << url;
     for (const char* endpoint : {"host:9000", "ftp://host", "https://host/a", "https://u:p@host"})
         EXPECT_FALSE(S3Bucket::open({"s3://a", endpoint})) << endpoint;
+}
+
+TEST(S3, KeysAndCredentialsLoadAsPeopleSaveThem) {
+    const auto directory = *make_temporary_directory();
+    for (const char* text :
+         {"\xEF\xBB\xBF[default]\r\nAWS_ACCESS_KEY_ID=a\r\nAWS_SECRET_ACCESS_KEY=b#=\r\n",
+          "[default]\naws_access_key_id: 'a' # x\naws_secret_access_key = b#=  ; y\n"}) {
+        ASSERT_TRUE(base::write_file_atomic(*directory + "/file", text));
+        const S3Credentials read = *read_s3_credentials(*directory + "/file");
+        EXPECT_EQ(read.access_key + " " + read.secret_key, "a b#=");
+    }
+    EXPECT_EQ(*hosts::decode_cluster_key("\xEF\xBB\xBFYWJj \r\n"), "abc");
+}
+
+TEST(Snapshots, ThoseFromTheFutureMoveBeforeTheNextOne) {
+    const auto directory = *make_temporary_directory();
+    std::vector<std::string> files;
+    for (const int time : {10, 99, 5000, 6000}) {
+        files.push_back(snapshot_path(*directory, "a", time));
+        ASSERT_TRUE(base::write_file_atomic(files.back(), std::to_string(time)));
+    }
+    redate_future_snapshots(files, "a", 100);
+    for (const auto& [time, content] :
+         {std::pair(10, "10"), {97, "99"}, {98, "5000"}, {99, "6000"}})
+        EXPECT_EQ(*base::read_file(snapshot_path(*directory, "a", time)), content);
 }
 
 TEST(StagedRestore, AStartCompletesAnInterruptedInstallation) {

@@ -4,59 +4,88 @@
 
 #include <gtest/gtest.h>
 
-#include <boost/json.hpp>
+#include "hosts/lifecycle/network_probes.h"
 
 namespace tools {
 namespace {
 
-// For two members, of which b has `value` at `pointer`.
-std::string diagnosis_with(const char* pointer, const boost::json::value& value) {
-    const auto a = boost::json::parse(R"({"name": "a", "metrics": "", "quorum": "ok", "ready": "ok",
-        "status": {"cluster": "1", "leader": "1", "applied": 50000, "size": 1, "quota": 100},
-        "hash": {"hash": 1, "compacted": 5},
-        "report": {"clockOffset": 0, "time": 1000, "disk": {"free": 1e10, "total": 1e12},
-                   "certificates": [{"managed": true, "issued": 0, "expires": 1900}]}})");
-    auto b = a;
-    b.at("name") = "b";
-    b.at_pointer(pointer) = value;
+Facts healthy_facts() {
+    Facts facts;
+    for (const std::string name : {"a", "b", "c"}) {
+        MemberFacts m{name, {name, "url"}, name + ":2380", name + ":2379", name + ":6443"};
+        m.metrics = m.quorum = m.ready = "ok";
+        m.status = StoreStatus{.leader = 1, .applied = 50'000, .size = 1, .quota = 100};
+        m.hash = DataHash{1, 5};
+        m.report = NodeReport{.time = 1000,
+                              .disk = {.free = 1e10, .total = 1e12},
+                              .certificates = {{.managed = true, .expires = 1900}},
+                              .holds_vip = name == "a"};
+        facts.members.push_back(m);
+    }
+    return facts;
+}
+
+// For three members, of which b has the fault.
+void expect_findings(const std::string& wanted, void (*fault)(MemberFacts&)) {
+    Facts facts = healthy_facts();
+    fault(facts.members[1]);
     std::string out;
-    for (const Finding& f : diagnose(boost::json::object{{"members", boost::json::array{a, b}}}))
+    for (const Finding& f : diagnose(facts).findings)
         out += (f.is_error ? "error " : "warning ") + f.check;
-    return out;
+    EXPECT_EQ(out, wanted);
 }
 
 TEST(Doctor, EachFaultHasOneFinding) {
-    EXPECT_EQ(diagnosis_with("/report/clockOffset", 1.5), "");
-    EXPECT_EQ(diagnosis_with("/report/clockOffset", -5), "warning clock");
-    EXPECT_EQ(diagnosis_with("/report/clockOffset", 400), "error clock");
-    EXPECT_EQ(diagnosis_with("/report/disk/free", 1e9), "warning disk");
-    EXPECT_EQ(diagnosis_with("/report/disk/free", 1e6), "error disk");
-    EXPECT_EQ(diagnosis_with("/report/time", 1800), "warning certificate");
-    EXPECT_EQ(diagnosis_with("/report/time", 2000), "error certificate");
-    EXPECT_EQ(diagnosis_with("/hash/hash", 2), "error hash");
-    EXPECT_EQ(diagnosis_with("/status/cluster", "2"), "error cluster");
-    EXPECT_EQ(diagnosis_with("/status/applied", 7), "warning lag");
-    EXPECT_EQ(diagnosis_with("/status/size", 90), "warning quota");
-    EXPECT_EQ(diagnosis_with("/ready", boost::json::object{{"error", "500"}}), "error apiserver");
-    EXPECT_EQ(diagnosis_with("/metrics", "\ncoxswain_build_info{version=\"2\"} 1\n"),
-              "warning version");
-    EXPECT_EQ(diagnosis_with("/metrics", "\ncoxswain_memory_stored_pressure 1\n"),
-              "warning memory");
-    EXPECT_EQ(
-        diagnosis_with("/metrics", "\ncoxswain_config_last_reload_successful{flag=\"x\"} 0\n"),
-        "warning reload");
+    expect_findings("", [](auto& b) { b.report->clock_offset = 1.5; });
+    expect_findings("warning clock", [](auto& b) { b.report->clock_offset = -5; });
+    expect_findings("error clock", [](auto& b) { b.report->clock_offset = 400; });
+    expect_findings("warning disk", [](auto& b) { b.report->disk.free = 1e9; });
+    expect_findings("error disk", [](auto& b) { b.report->disk.free = 1e6; });
+    expect_findings("warning certificate", [](auto& b) { b.report->time = 1800; });
+    expect_findings("error certificate", [](auto& b) { b.report->time = 2000; });
+    expect_findings("warning boot", [](auto& b) { b.report->starts_at_boot = false; });
+    expect_findings("error vrrp", [](auto& b) { b.report->holds_vip = true; });
+    expect_findings("error link", [](auto& b) { b.links = TextByName{{"c:2380", "timeout"}}; });
+    expect_findings("warning redundancy", [](auto& b) { b.node.is_learner = true; });
+    expect_findings("error hash", [](auto& b) { b.hash->hash = 2; });
+    expect_findings("error cluster", [](auto& b) { b.status->cluster = "2"; });
+    expect_findings("warning lag", [](auto& b) { b.status->applied = 7; });
+    expect_findings("warning quota", [](auto& b) { b.status->size = 90; });
+    expect_findings("error apiserver", [](auto& b) { b.ready = base::unavailable("500"); });
+    expect_findings("warning version",
+                    [](auto& b) { b.metrics = "\ncoxswain_build_info{version=\"2\"} 1\n"; });
+    expect_findings("warning memory",
+                    [](auto& b) { b.metrics = "\ncoxswain_memory_stored_pressure 1\n"; });
+    expect_findings("warning reload", [](auto& b) {
+        b.metrics = "\ncoxswain_config_last_reload_successful{flag=\"x\"} 0\n";
+    });
 }
 
 TEST(Doctor, WhatIsUnknownIsNotHealthy) {
-    for (const char* fact : {"/report", "/status", "/hash", "/report/certificates/0"})
-        EXPECT_EQ(diagnosis_with(fact, boost::json::object{{"error", "timeout"}}),
-                  "warning unchecked");
+    expect_findings("warning unchecked", [](auto& b) { b.report = base::unavailable("x"); });
+    expect_findings("warning unchecked", [](auto& b) { b.status = base::unavailable("x"); });
+    expect_findings("warning unchecked", [](auto& b) { b.hash = base::unavailable("x"); });
+    expect_findings("warning unchecked", [](auto& b) { b.links = base::unimplemented("x"); });
+    expect_findings("warning unchecked", [](auto& b) { b.report->certificates[0].error = "x"; });
 }
 
 TEST(Doctor, AnUnfinishedScanIsNoFault) {
-    EXPECT_EQ(diagnosis_with("/hash", {{"error", "late"}, {"code", "DeadlineExceeded"}}), "");
-    EXPECT_EQ(diagnosis_with("/hash/compacted", 6), "");
-    EXPECT_EQ(diagnose(nullptr).at(0).check, "quorum");
+    expect_findings("", [](auto& b) { b.hash = base::Error(base::Code::kDeadlineExceeded, "x"); });
+    expect_findings("", [](auto& b) { b.hash->compacted = 6; });
+    EXPECT_EQ(diagnose({}).findings.at(0).check, "quorum");
+}
+
+TEST(Doctor, RecoveryIsNoCureWhileEnoughHostsExist) {
+    for (const std::string state : {kPortOpen, kPortClosed, "timeout"}) {
+        Facts facts = healthy_facts();
+        for (MemberFacts& m : facts.members) {
+            m.quorum = base::unavailable("x");
+            if (m.name != "a") m.metrics = base::unavailable("x");
+            m.ports = TextByName{{m.client, m.name == "b" ? state : "timeout"}};
+        }
+        const std::string text = findings_text(diagnose(facts).findings);
+        EXPECT_EQ(text.find("coxctl recover") != text.npos, state == "timeout") << text;
+    }
 }
 
 }  // namespace

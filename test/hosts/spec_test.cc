@@ -4,6 +4,7 @@
 
 #include "base/file.h"
 #include "hosts/lifecycle/spec/trial.h"
+#include "hosts/lifecycle/systemd_unit.h"
 #include "hosts/lifecycle/temporary_directory.h"
 
 namespace tools {
@@ -49,6 +50,14 @@ TEST(Spec, BadFilesAreRejected) {
         ASSERT_TRUE(base::write_file_atomic(*directory + "/spec", text));
         EXPECT_FALSE(read_spec(*directory + "/spec")) << text;
     }
+}
+
+TEST(Spec, ASettingCannotWidenTheSandbox) {
+    const std::string granted = paths_drop_in("/data", {"/opt/my files"}, "/data/vip");
+    for (const char* path : {"/srv/a", "/var/log", "/opt/my files", "/opt/my files/a"})
+        EXPECT_TRUE(check_writable_grant(path, granted)) << path;
+    for (const char* path : {"/", "/etc", "/var/spool/cron", "/opt", "/opt/my", "/srv/a\nUser=b"})
+        EXPECT_FALSE(check_writable_grant(path, granted)) << path;
 }
 
 TEST(ConfigTrial, ItGetsOneStartAndReturnsToTheLastConfirmedFile) {

@@ -2,6 +2,7 @@
 """coxctl config and coxctl restart --all. With --long, also the cases that wait for timeouts."""
 
 import json
+import os
 import pathlib
 import re
 import signal
@@ -9,7 +10,7 @@ import socket
 import sys
 
 from harness import contains, equal, eventually, free_port, main
-from host_cluster import ROOT, Node, start
+from host_cluster import ROOT, Node, replaced, start
 
 a, b, c = nodes = [Node(name, 11 + i) for i, name in enumerate("abc")]
 TOKEN = "a-token-from-the-specification"
@@ -46,6 +47,7 @@ def bad_input_changes_nothing() -> None:
         ("audit-policy-file: $FILES/missing.yaml", "missing.yaml"),
         ("audit-policy-file: $FILES/p\naudit-log-path: '-'\n$FILES/p: 'kind: Pod'", "audit-policy-file"),
         ("encryption-provider-config: /etc/keys.yaml", "cannot be rolled out"),
+        ("service-account-issuer: https://other.example.com", "invalidates the pods' tokens"),
     ):
         a.fails("config", "apply", spec_with(lines), reason=reason)
     contains(a.coxctl("config", "apply", "--dry-run", spec_with("event-ttl: 2h")), "event-ttl: unset -> 2h")
@@ -81,16 +83,42 @@ def a_node_that_does_not_start_rolls_all_back() -> None:
     # All nodes share this machine, so only the first can bind the port.
     port = free_port()
     spec = spec_with(f"listen-metrics-urls: http://127.0.0.1:{port}")
-    contains(a.fails("config", "apply", spec, reason="all nodes are back"), "did not start: --listen-metrics-urls")
+    contains(a.fails("config", "apply", spec, reason="was rolled back"), "did not start: --listen-metrics-urls")
     equal(state(), before)
     socket.create_server(("127.0.0.1", port)).close()
     a.is_healthy()
 
 
+def a_node_that_missed_a_change_catches_up_before_it_serves() -> None:
+    stale = spec_with("snapshot-keep: 4").rename(ROOT / "stale.yaml")
+    (ROOT / "audit.yaml").write_text("{apiVersion: audit.k8s.io/v1, kind: Policy, rules: [{level: None}]}")
+    spec = spec_with(f"audit-policy-file: {ROOT}/audit.yaml\naudit-log-path: '-'\nsnapshot-s3-keep: 8")
+    c.coxctl("stop")
+    contains(a.coxctl("config", "diff", spec), "c is unavailable")
+    for command in ("config", "apply", spec), ("leave", "--dry-run"):
+        a.fails(*command, reason="no quorum while a is stopped")
+    a.coxctl("config", "apply", "--force", spec)
+    (c.dir / "overrides.yaml").write_text("snapshot-s3-keep: 9")
+    with replaced(ROOT / "audit.yaml", "kind: Pod"):
+        starting = c.in_background("start")
+        a.names(behind="audit-policy-file")
+        contains(c.kubectl("get", "--raw=/version", check=False)[1], "refused")
+    equal(starting.wait(), 0)
+    equal((c.flag("audit-log-path"), c.flag("snapshot-s3-keep")), ("-", "9"))
+    a.is_healthy()
+    b.fails("config", "apply", stale, reason="would overwrite version")
+    for text in "vip: 10.0.0.9", "event-tll: 1h":
+        with replaced(c.dir / "overrides.yaml", text):
+            c.fails("restart", reason="overrides.yaml:")
+    (c.dir / "overrides.yaml").unlink()
+
+
 def a_killed_rollout_continues() -> None:
     spec = spec_with("snapshot-keep: 7")
     a.run_until("config", "apply", spec, line="(2 of 3)").kill()
-    b.coxctl("config", "apply", spec)
+    b.names(rollout="coxctl config apply")
+    b.fails("restart", "--all", reason="has not finished")
+    b.coxctl("rollout", "resume")
     equal([node.flag("snapshot-keep") for node in nodes], ["7"] * 3)
     a.is_healthy()
 
@@ -100,7 +128,7 @@ def a_node_that_starts_but_is_unhealthy_rolls_back() -> None:
     spec = spec_with(f"oidc-issuer-url: https://127.0.0.1:{free_port()}\noidc-client-id: k8s")
     first = a.run_until("config", "apply", "--timeout=20s", spec, line="cannot use the OIDC issuer")
     b.fails("restart", "--all", reason="coxctl config apply (pid")
-    contains(first.communicate()[0], "all nodes are back")
+    contains(first.communicate()[0], "was rolled back")
     equal((first.returncode, state()), (1, before))
 
 
@@ -108,7 +136,7 @@ def a_second_run_does_not_accept_the_fault_of_the_first() -> None:
     before = state()
     spec = spec_with(f"oidc-issuer-url: https://127.0.0.1:{free_port()}\noidc-client-id: k8s")
     a.run_until("config", "apply", spec, line="cannot use the OIDC issuer").kill()
-    a.fails("config", "apply", "--timeout=8s", spec, reason="all nodes are back")
+    a.fails("config", "apply", "--timeout=8s", spec, reason="was rolled back")
     equal(state(), before)
     a.run_until("config", "apply", spec, line="cannot use the OIDC issuer").kill()
     a.coxctl("config", "apply", spec_with(""))
@@ -126,6 +154,7 @@ def an_unconfirmed_node_rolls_back_by_itself() -> None:
             node.send(signal.SIGKILL)
             eventually("it starts", lambda node=node: node.coxctl("start", errors=True))
         eventually("the file is back", lambda: state() == before, 1 if crashes else 60, 1)
+        eventually("the rollout ends", lambda: a.coxctl("rollout", "undo"))
         a.is_healthy()
 
 
@@ -134,7 +163,7 @@ def all_nodes_restart_unless_one_is_down() -> None:
     a.coxctl("restart", "--all")
     equal(starts(), [count + 1 for count in before])
     c.coxctl("stop")
-    a.fails("restart", "--all", reason="nothing was changed: c:")
+    a.fails("restart", "--all", reason="because c is unavailable")
     c.coxctl("start")
 
 
@@ -148,6 +177,25 @@ def joining_and_restored_nodes_inherit_it() -> None:
     other = Node("d", 14)
     other.create("restore", ROOT / "backup.db", "--cluster-key", a.dir / "cluster.key")
     accepts_token(other)
+
+
+def a_full_quota_can_be_raised_and_workers_follow_a_new_address() -> None:
+    node, file = Node("e", 15), ROOT / "quota.yaml"
+    start([node], "--set=quota-backend-bytes: 2000000")
+    node.coxctl("addons", "install", "kube-proxy", "--image-repository=example.test")
+    node.coxctl("token", "create", "--node")
+    eventually("it is full", lambda: "exceeded" in node.coxctl("put", "k", os.urandom(60_000).hex(), check=False)[1])
+    node.fails("restart", "--all", reason="also raise quota-backend-bytes")
+    file.write_text(node.coxctl("config", "get").replace("2000000", "2000000000"))
+    node.coxctl("config", "apply", file)
+    node.address = "127.0.0.16"
+    node.coxctl("start", "--address", node.address)
+    eventually(
+        "three copies follow",
+        lambda: node.kubectl("get", "configmaps", "-A", "-o=yaml").count(node.address) == 3,
+        pause=1,
+    )
+    node.is_healthy()
 
 
 def encryption_rolls_out_in_steps_that_can_be_undone() -> None:
@@ -186,7 +234,9 @@ main(
         bad_input_changes_nothing,
         settings_and_files_reach_all_nodes_and_overrides_stay,
         a_node_that_does_not_start_rolls_all_back,
+        a_node_that_missed_a_change_catches_up_before_it_serves,
         *(LONG if "--long" in sys.argv else []),
         joining_and_restored_nodes_inherit_it,
+        a_full_quota_can_be_raised_and_workers_follow_a_new_address,
     ]
 )

@@ -8,7 +8,7 @@ in_own_network = find_program('in_own_network')
 # These start first, so that the run does not end with one of them alone.
 long_ones = ['hosts', 'differential', 'etcd_auth', 'package', 'migration']
 foreach name : ['etcd_api', 'etcd_auth', 'member', 'leadership', 'etcd_breadth', 'kubectl', 'apply', 'failover', 'command_line', 'breakage',
-    'doctor', 'balancer', 'failure_detectors', 'slow_hosts', 'cluster_spec', 'restore_in_place',
+    'doctor', 'balancer', 'failure_detectors', 'slow_hosts', 'cluster_spec', 'host_sequences', 'restore_in_place',
     'damage', 'empty_disk', 'repair', 'full_disk', 'snapshot', 'import', 'health_metrics', 'etcdctl', 'etcd3', 'grpc_client', 'tls', 'history', 'contract', 'differential', 'others_faults',
     'service_account', 'serving', 'custom_resources', 'upstream_answers', 'controllers', 'stored_format', 'rights', 'security', 'authorization', 'answers', 'long_lists', 'webhooks', 'audit', 'pod_certificates', 'conversion', 'envtest', 'hosts', 'package', 'workloads', 'housekeeping', 'kubelet', 'node_joining', 'aggregation', 'deletion', 'autoscaling', 'stages', 'scheduler', 'chaos',
     'role_isolation', 'crash', 'host_safety', 'responses', 'workers', 'docs', 'wire_nodes', 'top', 'monitoring', 'shutdown', 'bursts', 'reload',

@@ -5,6 +5,7 @@ second, --chain, the CA is an intermediate, and ca.crt also holds its root. With
 to the newest Kubernetes version instead of rolled back. With --external-ca, no CA has a key."""
 
 import contextlib
+import json
 import re
 import shutil
 import subprocess
@@ -105,6 +106,12 @@ def nothing_is_lost():
     state.load.verify()
     equal(eventually("the API responds", cluster.workload_state), state.workloads)
     cluster.check_token(state.token)
+
+
+def has_no_faults() -> bool:
+    report = json.loads(nodes[0].run("coxctl", "doctor", "-o", "json", "--timeout=20s", check=False)[1])
+    equal(([f["check"] for f in report["findings"]], report["unfinished"]), (["redundancy"] * (COUNT == 2), []), report)
+    return True
 
 
 def check_version(minor):
@@ -255,7 +262,7 @@ def the_migration_survives_kills():
     if "--chain" in sys.argv:
         nodes[0].run("curl", "-sf", "--cacert", nodes[0].disk / "root.crt", f"https://{nodes[0].address}:6443/livez")
     contains(nodes[0].run("coxctl", "certs", "status"), "front-proxy-client." + ("crt" if IS_EXTERNAL else "pem"))
-    eventually("doctor finds nothing", lambda: nodes[0].run("coxctl", "doctor", "--timeout=20s"), pause=1)
+    eventually("doctor finds no fault", has_no_faults, pause=1)
 
     def hashes_agree():
         hashes = re.findall(r"hash=(\w+)", nodes[0].run("coxctl", "hash"))
@@ -281,7 +288,7 @@ def the_version_rises_one_release_at_a_time():
         nothing_is_lost()
         cluster.check_controllers(f"raised-{minor}", "web")
     eventually("the new controllers run", lambda: kubectl("get", "clustertrustbundles", "-o=name"))
-    eventually("doctor finds nothing", lambda: nodes[0].run("coxctl", "doctor", "--timeout=20s"), pause=1)
+    eventually("doctor finds no fault", has_no_faults, pause=1)
 
 
 def the_rollback_survives_kills():

@@ -228,6 +228,17 @@ def join_and_restore_use_the_new_keys():
     contains(new.kubectl("get", "secrets"), "after-ann")
 
 
+def a_restore_publishes_no_revoked_ca() -> None:
+    def published_cas() -> set[str]:
+        found = new.kubectl("get", "-n=kube-system", "configmap/extension-apiserver-authentication", "-o=json")
+        return set(re.findall("BEGIN CERTIFICATE-----(.*?)-----", found))
+
+    revoked = published_cas()
+    new.coxctl("revoke", "keys", "--force")
+    new.coxctl("restore", "--in-place", "after.db", "--cluster-key", a.dir / "cluster.key")
+    equal((len(revoked), published_cas() & revoked), (3, set()))
+
+
 main(
     [
         tokens_are_listed_and_deleted,
@@ -239,5 +250,6 @@ main(
         nothing_on_a_stolen_disk_works,
         a_node_with_revoked_keys_does_not_found_a_cluster,
         join_and_restore_use_the_new_keys,
+        a_restore_publishes_no_revoked_ca,
     ]
 )

@@ -8,6 +8,7 @@
 #include <filesystem>
 #include <set>
 #include <thread>
+#include <unistd.h>
 
 #include "base/bytes.h"
 #include "base/file.h"
@@ -19,7 +20,6 @@
 #include "hosts/lifecycle/doctor/doctor.h"
 #include "hosts/lifecycle/host_api.h"
 #include "hosts/lifecycle/host_store.h"
-#include "hosts/lifecycle/http_call.h"
 #include "hosts/lifecycle/join_host.h"
 #include "hosts/lifecycle/migration/migrate.h"
 #include "hosts/lifecycle/own_address.h"
@@ -130,8 +130,7 @@ base::Result<std::string> plan_vip(const MasterHost& host) {
     settings["listen-api"] = {net::Endpoint{listen_address(host.address()), vip.port}.to_string()};
     TRY_VOID(check_vip(settings));
     const std::string url = "https://" + vip.to_string();
-    if (http_call(url + "/livez", net::ClientTls{.skip_verify = true}, base::Millis(500)))
-        return base::invalid_argument("--vip " + vip.host + ": another server already uses it");
+    TRY_VOID(check_vip_is_free(vip.host));
     flags.api_names.push_back(vip.to_string());
     return url;
 }
@@ -243,8 +242,13 @@ base::Status leave_store(const MasterHost& host) {
 
 base::Status leave() {
     TRY(const MasterHost host, MasterHost::open(flags.host.directory));
-    if (!flags.force) print_checkup(flags.host.directory, "before this node leaves");
-    if (!flags.force) TRY_VOID(leave_store(host));
+    if (!flags.force) {
+        const auto members = print_checkup(flags.host.directory, "before this node leaves");
+        if (const std::string hazard = stop_hazard(members, host.name());
+            !hazard.empty() && !has_quorum_without(members, host.name(), true))
+            return base::Error(base::Code::kFailedPrecondition, hazard);
+        TRY_VOID(leave_store(host));
+    }
     if (flags.dry_run) {
         fmt::print(
             "remove member {} from the datastore\n"
@@ -329,10 +333,20 @@ base::Status start() {
     return tell_ready(host);
 }
 
+// Package scripts, and those that shut a whole cluster down, get only a warning.
+base::Status check_stop(const MasterHost& host, std::string_view when) {
+    const std::string hazard = stop_hazard(print_checkup(flags.host.directory, when), host.name());
+    if (hazard.empty()) return {};
+    const bool is_interactive = ::isatty(STDIN_FILENO) == 1 && ::isatty(STDERR_FILENO) == 1;
+    TRY_VOID(refuse_hazards({hazard}, flags.rollout.force || !is_interactive));
+    say("warning: {}", hazard);
+    return {};
+}
+
 base::Status stop() {
     TRY(const MasterHost host, MasterHost::open(flags.host.directory));
+    TRY_VOID(check_stop(host, "before this node stops"));
     if (flags.dry_run) return fmt::print("stop the control plane on this host\n"), base::Status();
-    print_checkup(flags.host.directory, "before this node stops");
     TRY_VOID(host.set_vip_service(false));
     return host.stop();
 }
@@ -342,9 +356,9 @@ base::Status restart() {
     flags.rollout.dry_run = flags.dry_run;
     if (flags.rollout.restarts_all) return roll_out(host, flags.rollout);
     if (!host.runs()) return say("the control plane is not running on this host"), base::Status();
+    TRY_VOID(check_stop(host, "before the restart"));
     if (flags.dry_run)
         return fmt::print("restart the control plane on this host\n"), base::Status();
-    print_checkup(flags.host.directory, "before the restart");
     TRY_VOID(host.restart());
     return tell_ready(host);
 }
@@ -456,11 +470,13 @@ void add_host_commands(CLI::App& app, int* exit_code) {
     command(app, exit_code, "stop",
             "Stop this host's control plane gracefully, and keep it from starting at boot until "
             "coxctl start.",
-            stop);
+            stop)
+        ->add_flag("--force", flags.rollout.force, "Proceed although this ends the quorum.");
     auto* again = command(app, exit_code, "restart",
                           "Restart this host's control plane if it is running, for example after "
                           "an upgrade, and wait until it is ready.",
                           restart);
+    again->add_flag("--force", flags.rollout.force, "Proceed although this interrupts the quorum.");
     again->add_flag("--all", flags.rollout.restarts_all,
                     "Restart all control-plane nodes one at a time, the leader last. Stop if "
                     "coxctl doctor finds a new error.");

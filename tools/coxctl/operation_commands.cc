@@ -1,4 +1,4 @@
-// `coxctl doctor`, `config`, `upgrade`, `addons` and `vip`.
+// `coxctl doctor`, `config`, `rollout`, `upgrade`, `addons` and `vip`.
 
 #include <CLI/CLI.hpp>
 #include <boost/json.hpp>
@@ -28,12 +28,10 @@ struct OperationFlags {
 
 base::Status run_doctor(const OperationFlags& given, int* exit_code) {
     const auto host = MasterHost::open(given.directory);
-    const boost::json::value facts =
-        host ? gather_facts(*host, given.doctor)
-             : boost::json::object{{"host", boost::json::object{{"error", host.error().message}}}};
-    const std::vector<Finding> findings = diagnose(facts);
+    const Facts facts =
+        host ? gather_facts(*host, given.doctor) : Facts{.host_error = host.error().message};
+    const auto [findings, unfinished] = diagnose(facts);
     const auto errors = std::ranges::count(findings, true, &Finding::is_error);
-    const auto unfinished = unfinished_scans(facts);
     if (!as_json() && !unfinished.empty())
         fmt::print("Not checked within --timeout: {}.\n", fmt::join(unfinished, "; "));
     if (as_json())
@@ -88,9 +86,10 @@ void add_upgrade_command(CLI::App& app, int* exit_code, OperationFlags& given) {
     sub->add_option("--kubernetes", options.kubernetes,
                     "Raise the cluster's Kubernetes version by one minor release, to this one.")
         ->excludes(to);
-    sub->add_flag("--force", options.force,
-                  "Continue a partial upgrade although coxctl doctor finds errors. With "
-                  "--kubernetes, continue despite old kubelets or invalid objects.");
+    sub->add_flag(
+        "--force", options.force,
+        "Continue although a restart interrupts the quorum, or a partial upgrade has errors. With "
+        "--kubernetes, continue despite old kubelets or invalid objects.");
     sub->add_flag("--dry-run", options.dry_run,
                   "Print the planned steps without changing anything.");
     add_timeout_option(sub, &options.timeout, "Time for each node to become healthy.");
@@ -145,9 +144,27 @@ void add_config_commands(CLI::App& app, int* exit_code, OperationFlags& given) {
                       "Also replace the settings that were edited in a node's config.yaml, except "
                       "for those that may differ between nodes.");
     }
-    apply->add_flag("--dry-run", given.rollout.dry_run,
-                    "Check the specification on all nodes without changing anything.");
-    add_timeout_option(apply, &given.rollout.timeout, "Time for each node to become healthy.");
+    auto* rollout = app.add_subcommand(
+        "rollout",
+        "End a coxctl config apply, restart --all or upgrade --kubernetes that was interrupted.");
+    rollout->require_subcommand(1);
+    const auto add_ending = [&](const char* name, const char* help, bool resumes) {
+        const auto run = [&given, resumes](const MasterHost& host) {
+            given.rollout.resumes = resumes;
+            return roll_out(host, given.rollout);
+        };
+        return host_command(*rollout, exit_code, name, help, on_host(given, run), &given.directory);
+    };
+    for (auto* sub :
+         {apply, add_ending("resume", "Complete the interrupted rollout.", true),
+          add_ending("undo", "Return all nodes to the committed specification.", false)}) {
+        sub->add_flag("--dry-run", given.rollout.dry_run,
+                      "Check the specification on all nodes without changing anything.");
+        sub->add_flag("--force", given.rollout.force,
+                      "Proceed although the change cuts off clients, invalidates tokens, "
+                      "interrupts the quorum or overwrites another edit.");
+        add_timeout_option(sub, &given.rollout.timeout, "Time for each node to become healthy.");
+    }
 }
 
 }  // namespace

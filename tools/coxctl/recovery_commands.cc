@@ -5,6 +5,7 @@
 
 #include "hosts/lifecycle/backup/remote_snapshots.h"
 #include "hosts/lifecycle/backup/restore_in_place.h"
+#include "hosts/lifecycle/backup/snapshot_objects.h"
 #include "hosts/lifecycle/doctor/doctor.h"
 #include "hosts/lifecycle/recovery.h"
 #include "tools/coxctl/host_commands.h"
@@ -23,16 +24,18 @@ base::Status restore_command(const RecoveryOptions& options) {
     return with_local_snapshot(options, s3_flags, is_in_place ? restore_in_place : restore);
 }
 
-base::Status list_snapshots() {
+base::Status print_snapshots() {
     TRY(const S3Bucket bucket, open_snapshot_bucket(s3_flags, flags.host.directory));
-    TRY(auto objects, bucket.list(""));
-    std::erase_if(objects, [](const auto& object) { return !object.name.ends_with(".db"); });
-    std::ranges::stable_sort(objects, {}, &S3Bucket::Object::modified);
+    TRY(const auto objects, list_snapshots(bucket, ""));
     boost::json::array list;
-    if (!as_json()) fmt::print("{:<25} {:>12}  URL\n", "UPLOADED", "BYTES");
+    if (!as_json()) fmt::print("{:<25} {:>12} {:>16}  URL\n", "UPLOADED", "BYTES", "REVISION");
     for (const auto& [name, bytes, modified] : objects) {
         list.push_back({{"url", bucket.url(name)}, {"bytes", bytes}, {"uploaded", modified}});
-        if (!as_json()) fmt::print("{:<25} {:>12}  {}\n", modified, bytes, bucket.url(name));
+        const std::int64_t revision = revision_of(name);
+        if (revision != 0) list.back().as_object()["revision"] = revision;
+        if (!as_json())
+            fmt::print("{:<25} {:>12} {:>16}  {}\n", modified, bytes,
+                       revision != 0 ? std::to_string(revision) : "unknown", bucket.url(name));
     }
     if (as_json()) print_json(boost::json::object{{"snapshots", std::move(list)}});
     return {};
@@ -61,6 +64,7 @@ CLI::App* command(CLI::App& app, int* exit_code, const char* name, const char* h
 
 void add_force(CLI::App* sub) {
     sub->add_flag("--force", flags.force, "Proceed even if the cluster appears to have quorum.");
+    sub->add_flag("--dry-run", flags.dry_run, "Print the planned steps without changing anything.");
 }
 
 }  // namespace
@@ -98,9 +102,9 @@ void add_recovery_commands(CLI::App& app, int* exit_code) {
 
 void add_snapshot_list_command(CLI::App& snapshot, int* exit_code) {
     auto* list = host_command(snapshot, exit_code, "list",
-                              "List the snapshots in S3, oldest first. On a control-plane node, "
+                              "List the snapshots in S3, by revision. On a control-plane node, "
                               "the defaults come from config.yaml.",
-                              list_snapshots, &flags.host.directory);
+                              print_snapshots, &flags.host.directory);
     list->add_option("url", s3_flags.url, "Bucket and prefix, as s3://BUCKET/PREFIX.");
     add_s3_options(list);
 }

@@ -5,6 +5,7 @@
 #include <CLI/CLI.hpp>
 #include <boost/json.hpp>
 
+#include "hosts/lifecycle/backup/remote_snapshots.h"
 #include "kvstore/admin/member_id.h"
 #include "kvstore/admin/snapshots.h"
 #include "kvstore/backup/snapshot_file.h"
@@ -34,9 +35,14 @@ void print(const kvstore::SnapshotSummary& s) {
                s.compacted, s.keys, s.versions, s.leases, s.users, s.bytes);
 }
 
-base::Status save(const std::string& path) {
+base::Status save(std::string path, S3Options s3) {
     TRY(const Target store, target());
-    TRY_VOID(save_snapshot(store, path));
+    if (path.starts_with("s3://")) {
+        s3.url = path;
+        TRY(path, save_to_bucket(store, std::move(s3), host_directory()));
+    } else {
+        TRY_VOID(save_snapshot(store, path));
+    }
     fmt::print("saved {}\n", path);
     return {};
 }
@@ -74,11 +80,14 @@ void add_snapshot_commands(CLI::App& app, int* exit_code) {
     auto* snapshot =
         app.add_subcommand("snapshot", "Save, inspect and restore datastore snapshots (backups).");
     snapshot->require_subcommand(1);
-    store_command(*snapshot, exit_code, "save",
-                  "Save a snapshot of the datastore to a file and verify it.",
-                  [] { return save(path); })
-        ->add_option("file", path, "Path of the snapshot to write.")
+    static S3Options s3;
+    auto* saving = store_command(*snapshot, exit_code, "save",
+                                 "Save a snapshot of the datastore to a file or to S3, and verify it.",
+                                 [] { return save(path, s3); });
+    saving->add_option("file", path, "Path of the snapshot to write, or s3://BUCKET/PREFIX.")
         ->required();
+    for (const S3Flag& flag : kS3Flags)
+        saving->add_option(std::string("--") + flag.name, s3.*flag.value, flag.help);
     file_command(*snapshot, exit_code, "status",
                  "Verify a snapshot and print a summary of its contents.",
                  [] { return status(path); })

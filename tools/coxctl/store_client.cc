@@ -145,6 +145,10 @@ base::Result<Target> every_member() {
     return out;
 }
 
+const std::string& host_directory() {
+    return common.host;
+}
+
 bool as_json() {
     return common.format == "json";
 }

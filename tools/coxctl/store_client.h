@@ -27,6 +27,7 @@ base::Result<Target> every_member();
 base::Result<Target> make_target(const std::vector<std::string>& endpoints,
                                  const net::TlsFiles& tls, const std::string& user);
 bool as_json();
+const std::string& host_directory();
 base::Millis call_timeout();
 
 template <class Response, class Request>

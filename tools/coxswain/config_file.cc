@@ -6,7 +6,9 @@
 #include <algorithm>
 #include <map>
 
+#include "base/file.h"
 #include "hosts/lifecycle/settings.h"
+#include "hosts/lifecycle/spec/spec.h"
 
 namespace tools {
 namespace {
@@ -22,7 +24,27 @@ class YamlConfig : public CLI::Config {
 
     std::vector<CLI::ConfigItem> from_config(std::istream& input) const override {
         const std::string text{std::istreambuf_iterator<char>(input), {}};
-        const auto settings = parse_settings(text, file());
+        file_ = app_->get_config_ptr()->as<std::vector<std::string>>().back();
+        std::vector<CLI::ConfigItem> out = read_items(text);
+        const auto host = std::ranges::find(out, "host-dir", &CLI::ConfigItem::name);
+        if (host != out.end()) add_overrides(std::string(host->inputs.front()), &out);
+        std::erase_if(out, [](const auto& item) { return item.inputs.empty(); });
+        return out;
+    }
+
+  private:
+    void add_overrides(const std::string& directory, std::vector<CLI::ConfigItem>* items) const {
+        if (const auto valid = read_overrides(directory); !valid)
+            throw CLI::ConfigError(valid.error().message);
+        file_ = directory + "/" + kOverridesFile;
+        for (const CLI::ConfigItem& item : read_items(base::read_file(file_).value_or(""))) {
+            std::erase_if(*items, [&](const auto& other) { return other.name == item.name; });
+            items->push_back(item);
+        }
+    }
+
+    std::vector<CLI::ConfigItem> read_items(const std::string& text) const {
+        const auto settings = parse_settings(text, file_);
         if (!settings) throw CLI::ConfigError(settings.error().message);
         std::vector<CLI::ConfigItem> out;
         std::map<std::string, std::pair<int, std::vector<std::string>>> seen;  // line and values
@@ -37,18 +59,13 @@ class YamlConfig : public CLI::Config {
                     setting,
                     fmt::format("{} has a different value on line {}; remove one of the two",
                                 item.name, first->second.first));
-            if (is_new && !item.inputs.empty()) out.push_back(std::move(item));
+            if (is_new) out.push_back(std::move(item));
         }
         return out;
     }
 
-  private:
-    std::string file() const {
-        return app_->get_config_ptr()->as<std::vector<std::string>>().back();
-    }
-
     CLI::ConfigError error(const Setting& at, const std::string& problem) const {
-        return CLI::ConfigError(fmt::format("{}:{}: {}", file(), at.line, problem));
+        return CLI::ConfigError(fmt::format("{}:{}: {}", file_, at.line, problem));
     }
 
     // False if the setting has no effect.
@@ -100,6 +117,7 @@ class YamlConfig : public CLI::Config {
         return out;
     }
 
+    mutable std::string file_;  // that is being read
     const CLI::App* app_;
     std::shared_ptr<FlagAdapter> upstream_;
 };

@@ -19,6 +19,7 @@
 #include "base/memory.h"
 #include "base/metrics.h"
 #include "base/version.h"
+#include "hosts/lifecycle/agent/node_agent.h"
 #include "hosts/lifecycle/role_supervisor.h"
 #include "hosts/lifecycle/self_restart.h"
 #include "hosts/lifecycle/spec/trial.h"
@@ -150,6 +151,21 @@ void notify_when_ready(tools::ApiRole& api) {
     tools::notify_service_manager("READY=1");
 }
 
+// A node that has missed a change may accept credentials that were removed. False after a signal.
+bool wait_for_specification(const tools::NodeAgent& agent, const sigset_t& signals) {
+    constexpr int kQuickPolls = 600;
+    for (std::int64_t polls = 0; !agent.may_serve(); ++polls) {
+        if (polls == kQuickPolls)
+            LOG_WARN("main", "the API server waits for a quorum, and for this node to have the "
+                             "current cluster specification; see coxctl doctor");
+        const timespec pause{0, polls < kQuickPolls ? 5'000'000 : 50'000'000};
+        if (sigtimedwait(&signals, nullptr, &pause) < 0) continue;
+        base::g_is_exiting = true;
+        return false;
+    }
+    return true;
+}
+
 int run_server(const Config& config, const sigset_t& signals) {
     auto store = tools::StoreRole::start(config);
     if (!store) return fail(store.error());
@@ -158,6 +174,8 @@ int run_server(const Config& config, const sigset_t& signals) {
     if (!config.host_dir.empty()) keys = tools::HostRole::start(config, **store);
     if (!keys) return fail(keys.error());
     if (config.standby) return run_standby(signals, **store, keys->get());
+    tools::NodeAgent* agent = (*store)->agent();
+    if (agent != nullptr && !wait_for_specification(*agent, signals)) return 0;
     auto api = tools::ApiRole::start(config, store->get());
     if (!api) return fail(api.error());
     base::Result<std::unique_ptr<tools::RoleSupervisor>> supervisor = nullptr;
@@ -169,6 +187,7 @@ int run_server(const Config& config, const sigset_t& signals) {
                                             {.api = api->get(), .store = store->get()});
     if (!supervisor) return fail(supervisor.error());
     if (!control) return fail(control.error());
+    if (agent != nullptr) agent->note_started();
     notify_when_ready(**api);
     wait_for_signal(signals);
     tools::notify_service_manager("STOPPING=1");

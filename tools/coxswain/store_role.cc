@@ -14,6 +14,7 @@
 #include "base/sync.h"
 #include "hosts/lifecycle/agent/node_agent.h"
 #include "hosts/lifecycle/agent/node_call.h"
+#include "hosts/lifecycle/backup/snapshot_objects.h"
 #include "hosts/lifecycle/backup/staged_restore.h"
 #include "hosts/lifecycle/backup/uploader.h"
 #include "hosts/lifecycle/own_address.h"
@@ -287,7 +288,8 @@ struct StoreRole::Impl {
 
     void start_agent() {
         auto made = NodeAgent::start(loop, {config.host_dir, snapshot_dir(), times,
-                                            [this] { return uploader ? uploader->error() : ""; }});
+                                            [this] { return uploader ? uploader->error() : ""; },
+                                            kvstore::make_local_client(loop, loop, *node)});
         if (made)
             agent = std::move(*made);
         else
@@ -314,6 +316,8 @@ struct StoreRole::Impl {
     base::Status begin_snapshots() {
         TRY(times, snapshot_times(config.store));
         if (config.store.snapshot_schedule.empty()) return {};
+        config.store.snapshot_s3.proxy = {config.api.https_proxy,
+                                          fmt::to_string(fmt::join(config.api.no_proxy, ","))};
         if (!config.store.snapshot_s3.url.empty())
             uploader = std::make_unique<SnapshotUploader>(
                 SnapshotUploader::Options{config.store.snapshot_s3, snapshot_dir(), config.name, identity.cluster,
@@ -325,19 +329,32 @@ struct StoreRole::Impl {
             last_snapshot_time().set(newest.st_mtime);
         snapshots.emplace(loop);
         // The clock may be set meanwhile.
-        snapshots->every(kSnapshotCheck, [this] {
-            if (next_snapshot && Clock::now() >= *next_snapshot) save_snapshot();
+        snapshots->every(kSnapshotCheck, [this, last = Clock::now()]() mutable {
+            const auto now = Clock::now();
+            if (now < std::exchange(last, now) && next_snapshot) next_snapshot = times(now);
+            if (next_snapshot && now >= *next_snapshot) save_snapshot_if_current();
         });
         return {};
     }
 
+    // A member that is cut off would save old data under a new time, and delete better snapshots.
+    void save_snapshot_if_current() {
+        const auto due = std::exchange(next_snapshot, std::nullopt);
+        node->member_list(true, [this, due](const auto& list) {
+            if (stopping.stop_requested()) return;
+            if (list) return save_snapshot();
+            next_snapshot = due;
+        });
+    }
+
     void save_snapshot() {
-        next_snapshot.reset();
         auto source = std::make_shared<kvstore::SnapshotExport>(machine->shared_database());
         auto saved = std::make_shared<std::optional<base::Result<std::string>>>();
         machine->in_background(
             kvstore::Lane::kLong,
-            [series = snapshot_series(), source, saved, stop = stopping.get_token()] {
+            [series = snapshot_series(), name = config.name, source, saved,
+             stop = stopping.get_token()] {
+                redate_future_snapshots(series.files(), name, std::time(nullptr));
                 *saved = series.add(*source, Clock::now(), stop);
             },
             [this, saved] {
@@ -376,6 +393,7 @@ struct StoreRole::Impl {
         stopping.request_stop();  // a snapshot that is being saved
         membership.reset();
         if (leader_calls) leader_calls->stop_waiting();
+        if (agent) co_await agent->stop();
         for (const auto& server : servers)
             co_await server->stop(kDrain);
         if (leader_calls) leader_calls->hang_up();
@@ -484,6 +502,10 @@ base::Task<etcdserverpb::MemberListResponse> StoreRole::members() {
 
 void StoreRole::on_removed(std::function<void()> f) {
     if (impl_->started) impl_->loop.run_and_wait([&] { impl_->on_removed = std::move(f); });
+}
+
+NodeAgent* StoreRole::agent() {
+    return impl_->agent.get();
 }
 
 void StoreRole::leave() {

@@ -12,6 +12,8 @@
 
 namespace tools {
 
+class NodeAgent;
+
 class StoreRole {
   public:
     // Recovers, binds and serves.
@@ -26,6 +28,8 @@ class StoreRole {
     // Called once, on the store's loop, when the cluster has removed this member. To be set right
     // after start().
     void on_removed(std::function<void()> f);
+    // Null unless coxctl manages this node. Valid until stop().
+    NodeAgent* agent();
     // Its health checks send clients elsewhere from here on; requests are served as before.
     void leave();
     void stop();

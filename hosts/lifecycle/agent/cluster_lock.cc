@@ -13,7 +13,6 @@ namespace pb = etcdserverpb;
 
 namespace {
 
-constexpr const char* kLockKey = "/coxswain/lock";
 constexpr std::chrono::seconds kLockTtl{6};  // on a fast datastore
 
 pb::TxnRequest if_held_by(const std::string& holder) {

@@ -10,6 +10,8 @@
 
 namespace tools {
 
+inline constexpr const char* kLockKey = "/coxswain/lock";
+
 class ClusterLock {
   public:
     // Needs a quorum. Waits for a dead holder's lease, and then fails with the holder's `command`.

@@ -7,13 +7,11 @@
 #include <filesystem>
 #include <set>
 
-#include "base/abandon.h"
 #include "base/file.h"
 #include "base/log.h"
 #include "base/metrics.h"
 #include "hosts/lifecycle/agent/operations.h"
 #include "hosts/lifecycle/config_check.h"
-#include "hosts/lifecycle/self_restart.h"
 #include "hosts/lifecycle/settings.h"
 #include "hosts/lifecycle/spec/trial.h"
 #include "hosts/lifecycle/temporary_directory.h"
@@ -40,7 +38,7 @@ base::Status check_snapshot_dir(const Spec& settings) {
         return base::invalid_argument("snapshot-dir: " + path.string() + " is not a directory");
     if (::access(path.c_str(), W_OK) == 0) return {};
     return base::invalid_argument("snapshot-dir: the service cannot write to " + path.string() +
-                                  "; set it in config.yaml and run coxctl restart");
+                                  "; set it in overrides.yaml and run coxctl restart");
 }
 
 // `file` is the new config.yaml.
@@ -65,10 +63,9 @@ base::Status check_encryption_change(const RunningNode& node, const std::string&
 NodeResult read_node_config(const RunningNode& node, const json::value& /*request*/) {
     TRY(const std::string config, base::read_file(node.host.config_file()));
     TRY(const std::string confirmed, ConfigTrial(node.options.directory).confirmed());
-    return json::object{{"config", config},
-                        {"confirmed", confirmed},
-                        {"directory", node.options.directory},
-                        {"state", node.host.state()}};
+    TRY(const Spec overrides, read_overrides(node.options.directory));
+    return json::value_from(NodeConfig{config, confirmed, node.options.directory, node.host.state(),
+                                       node.follower->bases(), overrides});
 }
 
 NodeResult check_node_config(const RunningNode& node, const json::value& request) {
@@ -95,18 +92,16 @@ NodeResult check_node_config(const RunningNode& node, const json::value& request
 }
 
 NodeResult try_node_config(const RunningNode& node, const json::value& request) {
-    if (base::g_is_exiting) return base::unavailable("the server is shutting down");
     TRY(const std::string current, base::read_file(node.host.config_file()));
     if (request.at("replaces").as_string() != current)
         return base::Error(base::Code::kAborted, "config.yaml has changed meanwhile");
     TRY(const Spec spec, requested_spec(request));
-    TRY_VOID(install_spec_files(spec, node.options.directory));
-    TRY_VOID(
-        ConfigTrial(node.options.directory)
-            .begin({.next = std::string(request.at("config").as_string()), .running = node.config},
-                   base::Millis(request.at("patience").as_int64())));
+    const json::value* rollout = request.as_object().if_contains("rollout");
+    TRY_VOID(node.follower->try_config(
+        std::string(request.at("config").as_string()), spec,
+        rollout != nullptr ? rollout->as_string().c_str() : AppliedSpec::kUnrecorded,
+        base::Millis(request.at("patience").as_int64())));
     LOG_INFO("config", "restarting at the request of coxctl");
-    restart_self();
     return json::object();
 }
 
@@ -114,16 +109,12 @@ NodeResult confirm_node_config(const RunningNode& node, const json::value& reque
     const ConfigTrial trial(node.options.directory);
     if (request.at("process").as_string() != node.process || !trial.patience())
         return base::Error(base::Code::kAborted, "it has returned to its previous configuration");
-    TRY_VOID(trial.confirm());
-    TRY(const std::string config, base::read_file(node.host.config_file()));
-    remove_unused_spec_files(node.options.directory, config);
+    TRY_VOID(node.follower->confirm());
     return json::object();
 }
 
 NodeResult revert_node_config(const RunningNode& node, const json::value& request) {
-    TRY(const bool reverted,
-        ConfigTrial(node.options.directory).revert(std::string(request.at("reason").as_string())));
-    if (reverted) restart_self();
+    TRY(const bool reverted, node.follower->revert(std::string(request.at("reason").as_string())));
     return json::object{{"reverted", reverted}};
 }
 

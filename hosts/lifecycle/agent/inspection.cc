@@ -3,6 +3,8 @@
 #include <fmt/chrono.h>
 #include <sys/stat.h>
 
+#include <sys/statvfs.h>
+#include <unistd.h>
 #include <boost/algorithm/string/replace.hpp>
 #include <boost/json.hpp>
 #include <filesystem>
@@ -14,13 +16,16 @@
 #include "base/guarded.h"
 #include "base/metrics.h"
 #include "base/sha256.h"
+#include "hosts/api_names.h"
 #include "hosts/lifecycle/agent/operations.h"
 #include "hosts/lifecycle/agent/server_probe.h"
+#include "hosts/lifecycle/backup/snapshot_objects.h"
 #include "hosts/lifecycle/backup/staged_restore.h"
-#include "hosts/lifecycle/host_api.h"
+#include "hosts/lifecycle/network_probes.h"
 #include "hosts/lifecycle/own_address.h"
 #include "hosts/lifecycle/recovery.h"
 #include "hosts/lifecycle/spec/trial.h"
+#include "hosts/lifecycle/systemd_notify.h"
 #include "hosts/lifecycle/vip.h"
 #include "kvstore/backup/snapshot_file.h"
 #include "kvstore/backup/snapshot_series.h"
@@ -30,6 +35,8 @@ namespace tools {
 namespace json = boost::json;
 
 namespace {
+
+constexpr std::size_t kMaxProbes = 128;  // each has a thread
 
 // Their files must have the same content on all nodes.
 constexpr std::string_view kPolicyFileKeys[] = {"admission-control-config-file",
@@ -42,14 +49,14 @@ constexpr std::string_view kPolicyFileKeys[] = {"admission-control-config-file",
                                                 "token-auth-file"};
 
 // In a form that is equal on nodes that behave the same.
-base::Result<json::object> comparable_settings(const RunningNode& node) {
+base::Result<TextByName> comparable_settings(const RunningNode& node) {
     TRY(const std::string cluster_key, node.host.files().cluster_key());
     const auto portable = [&](std::string text) {
         boost::replace_all(text, node.host.state() + "/", "STATE-DIR/");
         boost::replace_all(text, node.options.directory + "/", "HOST-DIR/");
         return text;
     };
-    json::object out;
+    TextByName out;
     for (const auto& [key, values] : node.settings) {
         if (may_differ(key)) continue;
         out[key] = portable(show_setting(node.settings, key));
@@ -66,7 +73,7 @@ base::Result<json::object> comparable_settings(const RunningNode& node) {
 }
 
 // The first certificate of each file: the leaf, or the CA that signs.
-json::array certificate_facts(const RunningNode& node) {
+std::vector<CertificateReport> certificate_facts(const RunningNode& node) {
     const hosts::HostFiles& files = node.host.files();
     std::set<std::string> paths{files.master(), files.kubelet_client(), files.authority(),
                                 files.users_authority()};
@@ -76,20 +83,19 @@ json::array certificate_facts(const RunningNode& node) {
           "root-ca-file"})
         paths.insert(setting_of(node.settings, key));
     paths.erase("");
-    json::array out;
+    std::vector<CertificateReport> out;
     for (const auto& path : paths) {
         const auto pem = base::read_file(path);
         const auto info = pem ? net::parse_certificate(*pem) : pem.error();
         if (!info) {
-            out.push_back(json::object{{"file", path}, {"error", info.error().message}});
+            out.push_back({path, info.error().message});
             continue;
         }
-        out.push_back(json::object{
-            {"file", path},
-            {"ca", info->is_ca},
-            {"managed", std::filesystem::path(path).parent_path() == files.directory()},
-            {"issued", hosts::Clock::to_time_t(info->not_before + net::kBackdating)},
-            {"expires", hosts::Clock::to_time_t(info->not_after)}});
+        out.push_back({.file = path,
+                       .ca = info->is_ca,
+                       .managed = std::filesystem::path(path).parent_path() == files.directory(),
+                       .issued = hosts::Clock::to_time_t(info->not_before + net::kBackdating),
+                       .expires = hosts::Clock::to_time_t(info->not_after)});
     }
     return out;
 }
@@ -115,57 +121,82 @@ base::Status check_restorable(const MasterHost& host, const std::string& snapsho
     return base::invalid_argument("it needs an earlier cluster.key");
 }
 
-}  // namespace
-
-NodeResult report_node(const RunningNode& node, const json::value& /*request*/) {
-    TRY(json::object settings, comparable_settings(node));
-    const base::DiskSpace disk = base::disk_space(node.host.data_dir());
-    const ConfigTrial trial(node.options.directory);
-    const RestoreState restore = restore_state(node.host.data_dir());
-    const auto on_disk = node.host.settings();
-    return json::object{
-        {"process", node.process},
-        {"api", node.host.api_url()},
-        {"time", std::chrono::duration<double>(hosts::Clock::now().time_since_epoch()).count()},
-        {"disk", {{"path", node.host.data_dir()}, {"free", disk.free}, {"total", disk.total}}},
-        {"certificates", certificate_facts(node)},
-        {"settings", std::move(settings)},
-        {"edited", json::value_from(on_disk ? differing_keys(node.settings, *on_disk)
-                                            : std::vector<std::string>{"a syntax error"})},
-        {"trial", {{"active", trial.patience().has_value()}, {"failure", trial.failure()}}},
-        {"vip", node.host.is_standby() || setting_of(node.settings, "vip").empty()
-                    ? ""
-                    : vip_problem(node.host)},
-        {"restore", {{"staged", restore.staged}, {"committed", restore.committed}}}};
+DiskReport disk_report(const std::string& path) {
+    constexpr unsigned kMinFreeInodes = 100;
+    const base::DiskSpace space = base::disk_space(path);
+    struct statvfs info {};
+    // Some file systems have no fixed number of inodes.
+    const bool counts_inodes = ::statvfs(path.c_str(), &info) == 0 && info.f_files > 0;
+    return {.path = path,
+            .free = double(space.free),
+            .total = double(space.total),
+            .lacks_inodes = counts_inodes && info.f_favail < kMinFreeInodes,
+            .lacks_data = ::access((path + "/log").c_str(), F_OK) != 0 && errno == ENOENT};
 }
 
-NodeResult report_backup(const RunningNode& node, const json::value& /*request*/) {
+BackupReport backup_report(const RunningNode& node) {
     using hosts::Clock;
-    json::object out{{"uploadError", node.options.upload_error()}};
+    BackupReport out{.upload_error = node.options.upload_error()};
     auto last = static_cast<std::time_t>(base::process_start_time());
     const auto files =
         kvstore::SnapshotSeries({node.options.snapshot_dir, node.host.name()}).files();
     if (struct stat info{}; !files.empty() && ::stat(files.back().c_str(), &info) == 0) {
-        last = info.st_mtime;
-        out["file"] = files.back();
-        out["next"] = fmt::format("{}/{}-{:%Y%m%dT%H%M%SZ}.db", node.options.snapshot_dir,
-                                  node.host.name(), fmt::gmtime(std::time(nullptr)));
+        if (info.st_mtime <= std::time(nullptr)) last = info.st_mtime;
+        out.file = files.back();
+        out.next = snapshot_path(node.options.snapshot_dir, node.host.name(), std::time(nullptr));
     }
-    out["age"] = Clock::to_time_t(Clock::now()) - last;
+    out.age = Clock::to_time_t(Clock::now()) - last;
     // A restart may have skipped one snapshot.
     auto due = node.options.next_snapshot(Clock::from_time_t(last));
-    out["scheduled"] = due.has_value();
+    out.scheduled = due.has_value();
     if (due) due = node.options.next_snapshot(*due);
-    out["overdue"] = due && Clock::now() > *due + std::chrono::minutes(1);
+    out.overdue = due && Clock::now() > *due + std::chrono::minutes(1);
     return out;
 }
 
-NodeResult inspect_backup(const RunningNode& node, const json::value& request) {
-    TRY(json::value out, report_backup(node, request));
-    if (const std::string file = string_at(out, "/file"); !file.empty())
-        if (const auto valid = check_restorable(node.host, file); !valid)
-            out.as_object()["damage"] = valid.error().message;
-    return out;
+}  // namespace
+
+NodeResult report_node(const RunningNode& node, const json::value& /*request*/) {
+    const ConfigTrial trial(node.options.directory);
+    const auto on_disk = node.host.settings();
+    const std::string vip = node.host.is_standby() ? "" : setting_of(node.settings, "vip");
+    NodeReport out{
+        .process = node.process,
+        .api = node.host.api_url(),
+        .time = std::chrono::duration<double>(hosts::Clock::now().time_since_epoch()).count(),
+        .disk = disk_report(node.host.data_dir()),
+        .certificates = certificate_facts(node),
+        .edited = on_disk ? differing_keys(node.settings, *on_disk)
+                          : std::vector<std::string>{"a syntax error"},
+        .behind = node.follower->problem(),
+        .trial = {trial.patience().has_value(), trial.failure()},
+        .restore = restore_state(node.host.data_dir()),
+        .vip = vip.empty() ? "" : vip_problem(node.host),
+        .holds_vip = !vip.empty() && may_be_own(hosts::canonical_ip(vip)),
+        .starts_at_boot = !has_service_manager() || node.host.starts_at_boot(!vip.empty())};
+    TRY(out.settings, comparable_settings(node));
+    for (const auto& [key, values] : node.overrides)
+        out.overrides.push_back(key);
+    return json::value_from(out);
+}
+
+NodeResult report_backup(const RunningNode& node, const json::value& /*request*/) {
+    return json::value_from(backup_report(node));
+}
+
+NodeResult inspect_backup(const RunningNode& node, const json::value& /*request*/) {
+    BackupReport out = backup_report(node);
+    if (!out.file.empty())
+        if (const auto valid = check_restorable(node.host, out.file); !valid)
+            out.damage = valid.error().message;
+    return json::value_from(out);
+}
+
+NodeResult probe_links(const RunningNode& /*node*/, const json::value& request) {
+    const auto addresses = json::value_to<std::vector<std::string>>(request.at("addresses"));
+    if (addresses.size() > kMaxProbes)
+        return base::unavailable(fmt::format("there are more than {} ports", kMaxProbes));
+    return json::value_from(probe_ports(addresses, base::Millis(request.at("timeout").as_int64())));
 }
 
 NodeResult probe_servers(const RunningNode& node, const json::value& request) {
@@ -174,9 +205,8 @@ NodeResult probe_servers(const RunningNode& node, const json::value& request) {
     // Behind an egress proxy, a direct connection proves nothing.
     if (!node.settings.contains("egress-selector-config-file"))
         for (const auto& webhook : request.at("webhooks").as_array())
-            probes.push_back({string_at(webhook, "/url"), string_at(webhook, "/ca"),
-                              string_at(webhook, "/serverName")});
-    constexpr std::size_t kMaxProbes = 128;
+            probes.push_back(json::value_to<ServerProbe>(webhook));
+
     if (probes.size() > kMaxProbes)
         return base::unavailable(fmt::format("there are more than {} servers", kMaxProbes));
     std::vector<std::future<base::Status>> results;
@@ -184,14 +214,13 @@ NodeResult probe_servers(const RunningNode& node, const json::value& request) {
     for (const ServerProbe& probe : probes)
         results.push_back(
             std::async(std::launch::async, probe_server, probe, std::cref(node.settings), timeout));
-    json::array webhooks;
-    json::object issuers;
+    ProbeReport out;
     for (std::size_t i = 0; i < probes.size(); ++i) {
         const base::Status result = results[i].get();
-        (probes[i].issuer.empty() ? webhooks.emplace_back(nullptr) : issuers[probes[i].issuer]) =
+        (probes[i].issuer.empty() ? out.webhooks.emplace_back() : out.issuers[probes[i].issuer]) =
             result ? "" : result.error().message;
     }
-    return json::object{{"webhooks", std::move(webhooks)}, {"issuers", std::move(issuers)}};
+    return json::value_from(out);
 }
 
 }  // namespace tools

@@ -8,9 +8,12 @@
 #include "base/file.h"
 #include "base/log.h"
 #include "base/random.h"
+#include "hosts/join.h"
+#include "hosts/key_changes.h"
+#include "hosts/lifecycle/agent/cluster_lock.h"
 #include "hosts/lifecycle/agent/node_call.h"
 #include "hosts/lifecycle/agent/operations.h"
-#include "hosts/lifecycle/kubeadm_config.h"
+#include "hosts/lifecycle/derived_objects.h"
 #include "hosts/lifecycle/spec/trial.h"
 
 namespace tools {
@@ -39,6 +42,7 @@ constexpr Route kRoutes[] = {
     {"backup-status", report_backup, Queue::kSlow},
     {"backup", inspect_backup, Queue::kScan},
     {"probe", probe_servers, Queue::kSlow},
+    {"links", probe_links, Queue::kSlow},
     {"config-read", read_node_config, Queue::kQuick},
     {"config-check", check_node_config, Queue::kScan},
     {"config-try", try_node_config, Queue::kQuick},
@@ -68,13 +72,21 @@ net::Response run_route(const RunningNode& node, const Route& route, const std::
 class Agent final : public NodeAgent {
   public:
     Agent(base::Loop& loop, RunningNode node)
-        : node_(std::move(node)), trial_timer_(loop), kubeadm_timer_(loop) {
+        : node_(std::move(node)), trial_timer_(loop), tasks_(loop) {
         if (const auto patience = ConfigTrial(node_.options.directory).patience())
             trial_timer_.after(*patience,
                                [this] { pool(Queue::kQuick).submit([this] { end_trial(); }); });
-        if (!node_.host.is_standby())
-            kubeadm_timer_.every(base::Millis(3000), [this] { update_kubeadm(); });
+        // A standby has no linearizable reads. It catches up when it is promoted.
+        if (node_.host.is_standby()) return;
+        tasks_.spawn("specification", follow());
     }
+
+    base::Awaitable<void> stop() override {
+        node_.options.store->give_up();
+        return tasks_.stop();
+    }
+    bool may_serve() const override { return node_.follower->may_serve(); }
+    void note_started() override { node_.follower->note_started(); }
 
     base::Awaitable<void> serve(std::shared_ptr<net::Exchange> exchange) override {
         if (!exchange->peer() || !exchange->peer()->verified)
@@ -120,24 +132,71 @@ class Agent final : public NodeAgent {
         if (!done) LOG_ERROR("config", "{}", done.error().message);
     }
 
-    // Once for each start, because only a restart changes the version or the settings.
-    void update_kubeadm() {
-        if (!needs_kubeadm_update_ || ConfigTrial(node_.options.directory).patience()) return;
-        needs_kubeadm_update_ = false;
-        pool(Queue::kSlow).submit([this] {
-            const auto done = update_kubeadm_config(node_.host);
-            needs_kubeadm_update_ = !done && done.error().code != base::Code::kInvalidArgument;
-            constexpr int kWarnAt = 20;
-            if (!done && (!needs_kubeadm_update_ || ++kubeadm_failures_ == kWarnAt))
-                LOG_WARN("config", "cannot update kubeadm-config: {}", done.error().message);
-        });
+    base::Awaitable<void> follow() {
+        kvstore::Client* store = node_.options.store.get();
+        etcdserverpb::RangeRequest keyring, with_lock;
+        keyring.set_key(std::string(hosts::kKeyringKey));
+        with_lock.set_key(keyring.key());
+        with_lock.set_range_end(std::string(kLockKey) + '\0');
+        // Doubles while there is more to do, so that a start is fast and a long wait is cheap.
+        for (base::Millis pause{10}; !tasks_.stopping();
+             pause = std::min(2 * pause, base::Millis(may_serve() ? 1000 : 100))) {
+            const auto found = co_await store->range(with_lock);
+            auto start = [&](base::UniqueFunction<void(bool)> resolve) {
+                if (!found) return resolve(false);
+                pool(Queue::kQuick)
+                    .submit([this, read = *found, done = std::move(resolve)]() mutable {
+                        TextByName values;
+                        for (const auto& kv : read.kvs())
+                            values[kv.key()] = kv.value();
+                        done(node_.follower->follow(values[std::string(hosts::kKeyringKey)],
+                                                    values.contains(kLockKey)));
+                    });
+            };
+            const bool is_settled = co_await base::suspend<bool>(std::move(start));
+            if (tasks_.stopping()) break;
+            if (!is_settled) {
+                (void)co_await base::sleep_for(pause);
+                continue;
+            }
+            (void)co_await hosts::wait_for_keys(store, keyring, found->header().revision(),
+                                                reconcile(*found));
+        }
+    }
+
+    // Reconciles the derived objects soon after each change of the keyring, and periodically.
+    // Returns when to call it again.
+    base::Millis reconcile(const etcdserverpb::RangeResponse& found) {
+        constexpr base::Millis kSoon{2000}, kPeriod{60'000};
+        const auto now = std::chrono::steady_clock::now();
+        const std::int64_t revision = found.kvs().empty() ? 0 : found.kvs(0).mod_revision();
+        // The Keeper and the API server act first.
+        if (revision != std::exchange(keyring_revision_, revision)) {
+            reconciled_ = base::SteadyTime::min();
+            failures_ = 0;
+            return kSoon;
+        }
+        if (now < reconciled_.load() + kPeriod) return kPeriod;
+        constexpr int kQuickAttempts = 20;
+        if (!is_reconciling_.exchange(true))
+            pool(Queue::kSlow).submit([this, now] {
+                const auto done = reconcile_derived_objects(node_.host);
+                if (!done && ++failures_ == kQuickAttempts)
+                    LOG_WARN("config", "cannot update the workers' ConfigMaps: {}",
+                             done.error().message);
+                if (done || failures_ >= kQuickAttempts) reconciled_ = now;
+                is_reconciling_ = false;
+            });
+        return kSoon;
     }
 
     const RunningNode node_;
     base::Timer trial_timer_;
-    base::Timer kubeadm_timer_;
-    std::atomic<bool> needs_kubeadm_update_ = true;
-    std::atomic<int> kubeadm_failures_ = 0;
+    base::TaskGroup tasks_;
+    std::int64_t keyring_revision_ = -1;
+    std::atomic<base::SteadyTime> reconciled_;
+    std::atomic<bool> is_reconciling_ = false;
+    std::atomic<int> failures_ = 0;
     int pending_ = 0;
     std::map<Queue, base::WorkerPool> pools_;  // last, so that their work ends first
 };
@@ -147,10 +206,13 @@ class Agent final : public NodeAgent {
 base::Result<std::unique_ptr<NodeAgent>> NodeAgent::start(base::Loop& loop, Options options) {
     TRY(MasterHost host, MasterHost::open(options.directory));
     TRY(std::string config, base::read_file(host.config_file()));
-    TRY(Spec settings, parse_spec(config, host.config_file()));
+    TRY(Spec settings, host.settings());
+    TRY(Spec overrides, read_overrides(options.directory));
+    TRY(auto follower, SpecFollower::open(host, config));
     return std::make_unique<Agent>(
         loop, RunningNode{std::move(host), std::move(config), std::move(settings),
-                          base::hex_encode(base::random_bytes(8)), std::move(options)});
+                          std::move(overrides), base::hex_encode(base::random_bytes(8)),
+                          std::move(options), std::move(follower)});
 }
 
 }  // namespace tools

@@ -1,12 +1,14 @@
 #pragma once
 // NodeAgent: the part of the server that coxctl calls from any control-plane node (node_call.h), to
-// inspect this node, replace its configuration, restart it, or restore its data. It also keeps
-// kubeadm-config up to date. Used and destroyed on one loop; the work runs on its own threads.
+// inspect this node, replace its configuration, restart it, or restore its data. It also follows
+// the specification (follower.h), and reconciles the objects that derive from it. Used and
+// destroyed on one loop; the work runs on its own threads.
 
 #include <functional>
 #include <memory>
 #include <string>
 
+#include "kvstore/client.h"
 #include "net/server.h"
 
 namespace tools {
@@ -22,11 +24,18 @@ class NodeAgent {
             next_snapshot;
         // Why the last upload of a snapshot failed, or "". Any thread.
         std::function<std::string()> upload_error;
+        std::shared_ptr<kvstore::Client> store;  // of the loop
     };
     // Fails if coxctl has not set up the directory.
     static base::Result<std::unique_ptr<NodeAgent>> start(base::Loop& loop, Options options);
     // Waits for the operations in progress.
     virtual ~NodeAgent() = default;
+
+    // Call it before the datastore stops.
+    virtual base::Awaitable<void> stop() = 0;
+    // As in SpecFollower. Any thread.
+    virtual bool may_serve() const = 0;
+    virtual void note_started() = 0;
 
     // For paths below kNodePath.
     virtual base::Awaitable<void> serve(std::shared_ptr<net::Exchange> exchange) = 0;

@@ -7,7 +7,6 @@
 
 #include "base/seal.h"
 #include "base/sha256.h"
-#include "hosts/lifecycle/host_api.h"
 #include "hosts/lifecycle/host_store.h"
 #include "hosts/lifecycle/http_call.h"
 #include "kvstore/proto/rpc.pb.h"
@@ -80,14 +79,15 @@ base::Result<json::value> call_node(const MasterHost& host, const ClusterNode& n
         node.name + ": " + std::string(response->text()));
 }
 
-base::Result<json::value> report_after_restart(const MasterHost& host, const ClusterNode& node,
-                                               const json::value& before) {
+base::Result<NodeReport> report_after_restart(const MasterHost& host, const ClusterNode& node,
+                                              const std::string& process, bool needs_api) {
     constexpr base::Millis kTimeout{5000};  // for a handshake and a linearizable read
-    TRY(json::value report, call_node(host, node, "report", nullptr, kTimeout));
-    if (string_at(report, "/process") == string_at(before, "/process"))
-        return base::unavailable(node.name + " has not restarted");
+    TRY(auto report, ask_node<NodeReport>(host, node, "report", nullptr, kTimeout));
+    if (report.process == process) return base::unavailable(node.name + " has not restarted");
     if (node.is_learner) return report;
-    const auto ready = http_get(string_at(report, "/api") + "/readyz", host.api_tls(), kTimeout);
+    const auto ready = needs_api ? http_get(report.api + "/readyz", host.api_tls(), kTimeout)
+                                 : http_get(node.client_url + "/readyz/linearizable_read",
+                                            host.tls().client(), kTimeout);
     if (!ready) return ready.error().with_context(node.name + " is not ready");
     return report;
 }

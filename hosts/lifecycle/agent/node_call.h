@@ -7,6 +7,8 @@
 #include <string>
 #include <vector>
 
+#include "hosts/lifecycle/agent/messages.h"
+#include "hosts/lifecycle/described_json.h"
 #include "hosts/lifecycle/master_host.h"
 
 namespace tools {
@@ -42,10 +44,20 @@ base::Result<boost::json::value> call_node(const MasterHost& host, const Cluster
                                            const boost::json::value& request = nullptr,
                                            base::Millis timeout = base::Millis(10'000));
 
-// The node's report, if its process is not the one that had the report `before`, and is ready.
-base::Result<boost::json::value> report_after_restart(const MasterHost& host,
-                                                      const ClusterNode& node,
-                                                      const boost::json::value& before);
+// The same with a typed response (messages.h).
+template <class Response>
+base::Result<Response> ask_node(const MasterHost& host, const ClusterNode& node,
+                                const std::string& operation,
+                                const boost::json::value& request = nullptr,
+                                base::Millis timeout = base::Millis(10'000)) {
+    TRY(const auto response, call_node(host, node, operation, request, timeout));
+    return decode_json<Response>(response, "the response of " + node.name);
+}
+
+// The node's report, if its process is no longer `process`, and is ready: its API server, or else
+// only its datastore member.
+base::Result<NodeReport> report_after_restart(const MasterHost& host, const ClusterNode& node,
+                                              const std::string& process, bool needs_api = true);
 
 // The body of a response with status 200. Unavailable for another status.
 base::Result<std::string> http_get(const std::string& url, const net::ClientTls& tls,

@@ -4,34 +4,40 @@
 
 #include <boost/json/value.hpp>
 
+#include "hosts/lifecycle/agent/follower.h"
+#include "hosts/lifecycle/agent/messages.h"
 #include "hosts/lifecycle/agent/node_agent.h"
+#include "hosts/lifecycle/described_json.h"
 #include "hosts/lifecycle/master_host.h"
 #include "hosts/lifecycle/spec/spec.h"
 
 namespace tools {
 
-// As of the server's start. Immutable.
+// As of the server's start. Immutable, except for the follower.
 struct RunningNode {
     MasterHost host;
     std::string config;  // config.yaml
-    Spec settings;
+    Spec settings;       // with the overrides
+    Spec overrides;
     std::string process;  // random
     NodeAgent::Options options;
+    std::unique_ptr<SpecFollower> follower;
 };
 
 using NodeResult = base::Result<boost::json::value>;
 using NodeOperation = NodeResult(const RunningNode& node, const boost::json::value& request);
 
 // inspection.cc. The responses contain no secrets.
-NodeOperation report_node;     // -> the facts that are cheap to get
-NodeOperation report_backup;   // -> {scheduled, overdue, file, next, age, uploadError}
-NodeOperation inspect_backup;  // -> the same, with {damage} if that file would not restore
-NodeOperation probe_servers;   // {webhooks: [ServerProbe], timeout} -> {webhooks, issuers}
+NodeOperation report_node;     // -> NodeReport
+NodeOperation report_backup;   // -> BackupReport
+NodeOperation inspect_backup;  // -> the same, after reading the whole snapshot
+NodeOperation probe_servers;   // {webhooks: [ServerProbe], timeout} -> ProbeReport
+NodeOperation probe_links;     // {addresses, timeout} -> the result of probe_ports()
 
 // configuration.cc. `spec` is spec_lines(), whose files `config` may name.
-NodeOperation read_node_config;     // -> {config, directory, state}
+NodeOperation read_node_config;     // -> NodeConfig
 NodeOperation check_node_config;    // {config, spec}, or null for config.yaml
-NodeOperation try_node_config;      // {config, spec, replaces, patience}; restarts
+NodeOperation try_node_config;      // {config, spec, replaces, rollout, patience}; restarts
 NodeOperation confirm_node_config;  // {process}
 NodeOperation revert_node_config;   // {reason}; restarts if there was a trial
 

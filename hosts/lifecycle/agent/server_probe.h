@@ -1,6 +1,7 @@
 #pragma once
 // Whether this host can reach the servers that an API server calls. Blocking; any thread.
 
+#include <boost/describe/class.hpp>
 #include <string>
 #include <vector>
 
@@ -14,7 +15,10 @@ struct ServerProbe {
     std::string ca;           // PEM; empty: the system's
     std::string server_name;  // of a Service; empty: the URL's host
     std::string issuer;       // if set, `url` must return this issuer's discovery document
+
+    friend bool operator==(const ServerProbe&, const ServerProbe&) = default;
 };
+BOOST_DESCRIBE_STRUCT(ServerProbe, (), (url, ca, server_name))
 
 // Sends one GET without credentials. Except for an issuer, any response is a success.
 // It uses the HTTPS proxy where an API server with these settings would.

@@ -8,7 +8,6 @@
 #include "base/random.h"
 #include "hosts/lifecycle/agent/cluster_lock.h"
 #include "hosts/lifecycle/config_check.h"
-#include "hosts/lifecycle/host_api.h"
 #include "hosts/lifecycle/host_store.h"
 #include "hosts/lifecycle/progress.h"
 #include "hosts/lifecycle/retry.h"
@@ -75,7 +74,7 @@ class InPlaceRestore {
     base::Status read_reports() {
         TRY(nodes_, list_nodes(host_, host_.client_url(), base::Millis(2000)));
         for (const auto& node : nodes_) {
-            TRY(reports_[node.name], call_node(host_, node, "report"));
+            TRY(reports_[node.name], ask_node<NodeReport>(host_, node, "report"));
         }
         return {};
     }
@@ -96,7 +95,7 @@ class InPlaceRestore {
     }
 
     bool had_committed(const ClusterNode& node, const std::string& id) const {
-        return string_at(reports_.at(node.name), "/restore/committed") == id;
+        return reports_.at(node.name).restore.committed == id;
     }
 
     bool all_have_committed(const std::string& id) const {
@@ -107,8 +106,7 @@ class InPlaceRestore {
     std::string interrupted_restore() const {
         for (const auto& [behind, one] : reports_)
             for (const auto& [ahead, other] : reports_)
-                if (auto id = string_at(one, "/restore/staged");
-                    !id.empty() && id == string_at(other, "/restore/committed"))
+                if (auto id = one.restore.staged; !id.empty() && id == other.restore.committed)
                     return id;
         return "";
     }
@@ -164,10 +162,10 @@ class InPlaceRestore {
         // The copy, the database while LevelDB compacts it, and room for the running member.
         const std::uint64_t needed = 3 * summary.bytes + (std::uint64_t{256} << 20);
         for (const auto& [name, report] : reports_)
-            if (number_at(report, "/disk/free") < double(needed))
+            if (report.disk.free < double(needed))
                 return base::Error(base::Code::kResourceExhausted,
                                    fmt::format("{} needs {} MiB free in {}", name, needed >> 20,
-                                               string_at(report, "/disk/path")));
+                                               report.disk.path));
         return summary;
     }
 
@@ -178,6 +176,12 @@ class InPlaceRestore {
         json::object keep;
         for (const auto& [name, kv] : own)
             if (kv.lease() == 0) keep[kv.key()] = base::base64_encode(kv.value());
+        // Aggregated API servers trust the CAs in it, and the snapshot's may be revoked.
+        TRY(const KeyValues published,
+            read_prefix(session,
+                        "/registry/configmaps/kube-system/extension-apiserver-authentication"));
+        if (const auto it = published.find(""); it != published.end())
+            keep[it->second.key()] = base::base64_encode(it->second.value());
         if (!keep.contains(hosts::kKeyringKey))
             return base::not_found("the datastore has no keyring");
         TRY(const auto nodes, list_nodes(host_, host_.client_url(), store.timeout));
@@ -237,8 +241,8 @@ class InPlaceRestore {
                 outcome = done.error();
         for (const auto& node : nodes_) {
             if (!outcome) break;
-            json::value before = reports_.at(node.name);
-            if (had_committed(node, id)) before = nullptr;
+            const std::string before =
+                had_committed(node, id) ? "" : reports_.at(node.name).process;
             const auto ready = retry_for(std::chrono::minutes(5),
                                          [&] { return report_after_restart(host_, node, before); });
             if (!ready) outcome = ready.error();
@@ -255,7 +259,7 @@ class InPlaceRestore {
     const RecoveryOptions& options_;
     const MasterHost host_;
     std::vector<ClusterNode> nodes_;
-    std::map<std::string, json::value> reports_;  // by name, from before the restore
+    std::map<std::string, NodeReport> reports_;  // by name, from before the restore
 };
 
 }  // namespace

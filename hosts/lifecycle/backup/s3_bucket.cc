@@ -2,10 +2,12 @@
 
 #include <fmt/format.h>
 
+#include <openssl/evp.h>
 #include <boost/property_tree/xml_parser.hpp>
 #include <sstream>
 
 #include "base/blocking.h"
+#include "base/bytes.h"
 #include "base/file.h"
 #include "base/random.h"
 #include "hosts/lifecycle/retry.h"
@@ -75,6 +77,15 @@ base::Task<net::Response> send_until_stopped(base::Loop* loop, net::ClientOption
     co_return co_await client.send(std::move(request), std::chrono::minutes(5));
 }
 
+std::string content_md5(std::string_view body) {
+    std::string digest(16, '\0');
+    const int done =
+        EVP_Digest(body.data(), body.size(), reinterpret_cast<unsigned char*>(digest.data()),
+                   nullptr, EVP_md5(), nullptr);
+    CHECK(done == 1, "MD5 is available");
+    return base::base64_encode(digest);
+}
+
 bool is_s3_name(std::string_view text) {
     return !text.empty() && net::percent_encode(text) == text;
 }
@@ -93,12 +104,16 @@ base::Result<S3Bucket> S3Bucket::open(S3Options options, std::stop_token stop) {
     if (options.region.empty()) options.region = "us-east-1";
     if (!is_s3_name(options.region))
         return base::invalid_argument("--snapshot-s3-region: expected a name such as eu-west-1");
+    if (!options.compression.empty() && options.compression != "gzip" &&
+        options.compression != "none")
+        return base::invalid_argument("--snapshot-s3-compression: expected gzip or none");
     // Amazon's wildcard certificate does not cover a bucket with dots.
-    if (!options.endpoint.empty() || out.bucket_.find('.') != std::string::npos)
-        out.root_ = "/" + out.bucket_;
+    if (options.addressing.empty())
+        options.addressing = options.endpoint.empty() && out.bucket_.find('.') == std::string::npos
+                                 ? "virtual"
+                                 : "path";
     if (options.endpoint.empty())
-        options.endpoint = fmt::format("https://{}s3.{}.amazonaws.com",
-                                       out.root_.empty() ? out.bucket_ + "." : "", options.region);
+        options.endpoint = fmt::format("https://s3.{}.amazonaws.com", options.region);
     if (options.endpoint.ends_with('/')) options.endpoint.pop_back();
     const auto server = net::Endpoint::parse(options.endpoint, &out.uses_tls_);
     if (!server || !options.endpoint.starts_with("http") ||
@@ -107,6 +122,15 @@ base::Result<S3Bucket> S3Bucket::open(S3Options options, std::stop_token stop) {
         return base::invalid_argument(
             "--snapshot-s3-endpoint: expected https://HOST[:PORT] or http://HOST[:PORT]");
     out.server_ = *server;
+    if (options.addressing == "path")
+        out.root_ = "/" + out.bucket_;
+    else if (options.addressing == "virtual")
+        out.server_.host.insert(0, out.bucket_ + ".");
+    else
+        return base::invalid_argument("--snapshot-s3-addressing: expected path or virtual");
+    if (out.uses_tls_) {
+        TRY(out.proxy_, options.proxy.or_environment().proxy());
+    }
     out.options_ = std::move(options);
     out.stop_ = std::move(stop);
     return out;
@@ -118,9 +142,12 @@ base::Result<net::Response> S3Bucket::send(S3Request request) const {
     std::string host = server_.to_string();
     if (server_.port == (uses_tls_ ? 443 : 80)) host.erase(host.rfind(':'));
     request.headers["host"] = host;
+    // A bucket with Object Lock requires a checksum, and every server knows this one.
+    if (request.method == "PUT") request.headers["content-md5"] = content_md5(request.body);
     net::ClientOptions client{.endpoint = server_,
                               .protocol = net::Protocol::kHttp1,
                               .max_response_bytes = 2 * kPartBytes};
+    client.proxy = proxy_;
     if (uses_tls_) client.tls.emplace().ca.file = options_.ca_file;
     for (int attempt = 1;; ++attempt) {
         TRY(const S3Credentials credentials, read_s3_credentials(options_.credentials_file));

@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "hosts/lifecycle/backup/s3_signature.h"
+#include "net/https_proxy.h"
 
 namespace tools {
 
@@ -18,6 +19,9 @@ struct S3Options {
     std::string region;    // empty: us-east-1
     std::string credentials_file;
     std::string ca_file;
+    std::string addressing;         // "path" or "virtual"; empty: by the endpoint
+    std::string compression;        // "gzip", "none" or empty
+    net::HttpsProxySettings proxy;  // empty: from the environment
 };
 
 struct S3Flag {
@@ -28,13 +32,18 @@ struct S3Flag {
 // Those that the server and coxctl share: all but the URL.
 inline constexpr S3Flag kS3Flags[] = {
     {"snapshot-s3-endpoint", &S3Options::endpoint,
-     "URL of the S3-compatible server, which gets path-style requests. Default: Amazon S3."},
+     "URL of the S3-compatible server. Default: Amazon S3."},
     {"snapshot-s3-region", &S3Options::region, "Region of the bucket. Default: us-east-1."},
     {"snapshot-s3-credentials-file", &S3Options::credentials_file,
      "AWS shared credentials file. Default: the variables AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY "
      "and AWS_SESSION_TOKEN."},
     {"snapshot-s3-ca-file", &S3Options::ca_file,
      "CA of the S3-compatible server. Default: the system's trust store."},
+    {"snapshot-s3-addressing", &S3Options::addressing,
+     "Where requests name the bucket: path, or virtual for the host name. Default: path with an "
+     "endpoint, otherwise virtual."},
+    {"snapshot-s3-compression", &S3Options::compression,
+     "Compression of uploaded snapshots: gzip or none. Default: none."},
 };
 
 class S3Bucket {
@@ -52,6 +61,7 @@ class S3Bucket {
     std::string url(const std::string& name) const {
         return "s3://" + bucket_ + "/" + prefix_ + name;
     }
+    bool compresses() const { return options_.compression == "gzip"; }
     // The objects whose names begin with `start`, by name.
     base::Result<std::vector<Object>> list(const std::string& start) const;
     // The object appears whole or not at all. A large one is a multipart upload.
@@ -73,6 +83,7 @@ class S3Bucket {
     std::string prefix_;  // empty, or ends with a slash
     std::string root_;    // the bucket's path: empty if the host names it
     net::Endpoint server_;
+    std::shared_ptr<const net::Proxy> proxy_;
     bool uses_tls_ = true;
 };
 

@@ -7,6 +7,7 @@
 #include <boost/algorithm/string/trim.hpp>
 #include <sstream>
 
+#include "base/ascii.h"
 #include "base/bytes.h"
 #include "base/file.h"
 #include "base/sha256.h"
@@ -43,14 +44,20 @@ base::Result<S3Credentials> read_s3_credentials(const std::string& file) {
     if (!text) return text.error().with_context("--snapshot-s3-credentials-file");
     const std::string profile = "[" + environment_value("AWS_PROFILE", "default") + "]";
     std::map<std::string, std::string> values;
-    std::istringstream lines(*text);
+    std::istringstream lines(text->substr(text->starts_with("\xEF\xBB\xBF") ? 3 : 0));
     bool is_in_profile = false;
     for (std::string line; std::getline(lines, line);) {
         boost::trim(line);
         if (line.starts_with('[')) is_in_profile = line.starts_with(profile);
-        if (const auto equals = line.find('='); is_in_profile && equals != line.npos)
-            values[boost::trim_copy(line.substr(0, equals))] =
-                boost::trim_copy(line.substr(equals + 1));
+        const auto separator = line.find_first_of("=:");
+        if (!is_in_profile || separator == line.npos) continue;
+        std::string value = boost::trim_copy(line.substr(separator + 1));
+        if (value.starts_with('"') || value.starts_with('\''))
+            value = value.substr(1, value.find(value[0], 1) - 1);
+        else
+            for (const char* comment : {" #", " ;", "\t#", "\t;"})
+                value = boost::trim_copy(value.substr(0, value.find(comment)));
+        values[base::to_lower(boost::trim_copy(line.substr(0, separator)))] = value;
     }
     for (const char* key : {"aws_access_key_id", "aws_secret_access_key"})
         if (values[key].empty())

@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include <unistd.h>
 #include <boost/json.hpp>
 #include <filesystem>
 #include <fstream>
@@ -43,6 +44,19 @@ base::Status rename_durably(const std::string& from, const std::string& to) {
     return base::sync_directory(fs::path(from).parent_path());
 }
 
+base::Status move_into_place(const std::string& data_dir) {
+    const std::string committed = data_dir + kCommitted;
+    TRY(const auto place, base::PlaceInUse::claim(data_dir));
+    for (const char* name : {"/identity.new", "/identity.repair"})
+        TRY_VOID(remove_tree(data_dir + name));
+    for (const char* name : {"/db", "/log", "/identity", kRestoreId}) {
+        if (std::error_code ec; !fs::exists(committed + name, ec) && !ec) continue;
+        TRY_VOID(remove_tree(data_dir + name));
+        TRY_VOID(rename_durably(committed + name, data_dir + name));
+    }
+    return remove_tree(committed);
+}
+
 // Replaces the snapshot's keys below /coxswain/ with `keep`, so that a restore undoes no rotation
 // or revocation, and revives no join token.
 base::Result<kvstore::SnapshotTail> own_keys_tail(const std::string& snapshot,
@@ -51,7 +65,7 @@ base::Result<kvstore::SnapshotTail> own_keys_tail(const std::string& snapshot,
     kvstore::SnapshotTail tail{.revision = revision};
     std::map<std::string, bool> is_live;
     TRY_VOID(file->for_each_version([&](const auto& version) {
-        if (version.record.key.starts_with("/coxswain/"))
+        if (version.record.key.starts_with("/coxswain/") || keep.contains(version.record.key))
             is_live[std::string(version.record.key)] = !version.is_deletion;
         return base::Status();
     }));
@@ -90,16 +104,21 @@ base::Status install_committed_restore(const std::string& data_dir) {
     std::error_code ec;
     if (!fs::exists(committed, ec))
         return ec ? base::errno_error(ec.value(), committed) : base::Status();
-    TRY(const auto place, base::PlaceInUse::claim(data_dir));
     LOG_WARN("store", "replacing this member's data with the restored snapshot");
-    for (const char* name : {"/identity.new", "/identity.repair"})
-        TRY_VOID(remove_tree(data_dir + name));
-    for (const char* name : {"/db", "/log", "/identity", kRestoreId}) {
-        if (!fs::exists(committed + name, ec) && !ec) continue;
-        TRY_VOID(remove_tree(data_dir + name));
-        TRY_VOID(rename_durably(committed + name, data_dir + name));
+    return move_into_place(data_dir);
+}
+
+base::Status replace_data_directory(const std::string& data_dir,
+                                    const std::function<base::Status(const std::string&)>& build) {
+    TRY_VOID(base::make_directories(data_dir, 0700));
+    TRY_VOID(base::sync_directory(fs::path(data_dir).parent_path()));
+    TRY_VOID(remove_tree(data_dir + kStaged));
+    if (auto built = build(data_dir + kStaged); !built) {
+        ::rmdir(data_dir.c_str());
+        return built;
     }
-    return remove_tree(committed);
+    TRY_VOID(rename_durably(data_dir + kStaged, data_dir + kCommitted));
+    return move_into_place(data_dir);
 }
 
 NodeResult receive_snapshot(const RunningNode& node, const json::value& request) {

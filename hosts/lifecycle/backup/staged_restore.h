@@ -7,18 +7,20 @@
 // with the old data and one with the new data reject each other, and at most one of the two groups
 // has a quorum. Blocking.
 
+#include <functional>
 #include <string>
 
 #include "base/result.h"
+#include "hosts/lifecycle/agent/messages.h"
 
 namespace tools {
 
-// The IDs of restores, or "".
-struct RestoreState {
-    std::string staged;
-    std::string committed;  // the last one, also once it is in place
-};
 RestoreState restore_state(const std::string& data_dir);
+
+// Has `build` create a data directory at the path that it gets, and moves its content into
+// `data_dir`, of a stopped member.
+base::Status replace_data_directory(const std::string& data_dir,
+                                    const std::function<base::Status(const std::string&)>& build);
 
 // Call it before the datastore opens. A call completes an interrupted one.
 base::Status install_committed_restore(const std::string& data_dir);

@@ -23,9 +23,12 @@ class SnapshotUploader {
     };
     explicit SnapshotUploader(Options options);
 
-    // Why the last attempt failed, or "". Before the first snapshot, an attempt only lists the
-    // bucket. Any thread.
-    std::string error() const { return *error_.load(); }
+    // Why the last attempt failed, or "". The first attempt writes and deletes an empty object. A
+    // call also makes it check that the bucket still has the newest snapshot. Any thread.
+    std::string error() {
+        is_check_due_ = true;
+        return *error_.load();
+    }
 
   private:
     void run(const std::stop_token& stop);
@@ -34,6 +37,7 @@ class SnapshotUploader {
     const Options options_;
     std::atomic<std::shared_ptr<std::string>> error_{
         std::make_shared<std::string>("the S3 server has not responded yet")};
+    std::atomic<bool> is_check_due_ = false;
     std::jthread thread_;
 };
 

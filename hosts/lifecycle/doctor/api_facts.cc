@@ -28,13 +28,14 @@ constexpr const char* kCanaryPod = R"({
       {"allowPrivilegeEscalation": false, "capabilities": {"drop": ["ALL"]}}}]}})";
 
 // Creates `object` in `collection`, waits until it has the field at `sign`, and deletes it.
-Fact run_canary(const ApiProber& api, const std::string& collection, const json::value& object,
-                std::string_view sign) {
+base::Result<Canary> run_canary(const ApiProber& api, const std::string& collection,
+                                const json::value& object, std::string_view sign,
+                                const std::string& lease) {
     // A new cluster may not have its default ServiceAccount yet.
     TRY(const json::value made, retry_for(std::min(api.time_left() / 4, base::Millis(2000)),
                                           [&] { return api.call("POST", collection, object); }));
     const std::string name = string_at(made, "/metadata/name");
-    Fact seen = made;
+    base::Result<json::value> seen = made;
     const bool acted = retry_for(api.time_left() * 4 / 5, [&] {
         seen = api.call("GET", collection + "/" + name);
         return seen && !value_at(*seen, sign).is_null();
@@ -46,8 +47,11 @@ Fact run_canary(const ApiProber& api, const std::string& collection, const json:
     for (const auto& other : array_at(others, "/items"))
         if (string_at(other, "/metadata/creationTimestamp") < stale)
             (void)api.call("DELETE", collection + "/" + string_at(other, "/metadata/name"));
-    if (!seen) return seen;
-    return json::object{{"acted", acted}};
+    TRY_VOID(seen);
+    if (acted) return Canary{true};
+    const auto held =
+        api.call("GET", "/apis/coordination.k8s.io/v1/namespaces/kube-system/leases/" + lease);
+    return Canary{false, string_at(held.value_or(nullptr), "/spec/holderIdentity")};
 }
 
 // The addresses at which an API server may call a webhook's Service.
@@ -61,7 +65,7 @@ base::Result<std::vector<std::string>> service_addresses(const ApiProber& api,
             .to_string();
     };
     std::vector<std::string> out;
-    const Fact service = api.call("GET", "/api/v1" + space + "/services/" + name);
+    const auto service = api.call("GET", "/api/v1" + space + "/services/" + name);
     if (!service && service.error().code == base::Code::kNotFound) return out;
     if (!service) return service.error();
     if (string_at(*service, "/spec/type") == "ExternalName")
@@ -85,11 +89,11 @@ base::Result<std::vector<std::string>> service_addresses(const ApiProber& api,
 
 // Many webhooks share a server.
 struct WebhookServers {
-    json::array servers;
+    std::vector<ServerProbe> servers;
     std::map<std::string, std::vector<std::string>> addresses;  // by Service and port
 
     // Returns the indexes of the servers of this clientConfig.
-    base::Result<json::array> add(const ApiProber& api, const json::value& config) {
+    base::Result<std::vector<std::size_t>> add(const ApiProber& api, const json::value& config) {
         // A URL's path may hold a secret.
         std::string key = string_at(config, "/url"), server_name;
         if (const json::value& service = value_at(config, "/service"); service.is_null()) {
@@ -104,10 +108,9 @@ struct WebhookServers {
             }
         }
         TRY(const std::string ca, base::base64_decode(string_at(config, "/caBundle")));
-        json::array out;
+        std::vector<std::size_t> out;
         for (const auto& address : addresses[key]) {
-            const json::value server{
-                {"url", "https://" + address + "/"}, {"ca", ca}, {"serverName", server_name}};
+            const ServerProbe server{"https://" + address + "/", ca, server_name};
             const auto index = std::ranges::find(servers, server) - servers.begin();
             if (index == std::ssize(servers)) servers.push_back(server);
             out.emplace_back(index);
@@ -123,12 +126,12 @@ base::Millis ApiProber::time_left() const {
                     std::chrono::ceil<base::Millis>(deadline - std::chrono::steady_clock::now()));
 }
 
-Fact ApiProber::call(const std::string& method, const std::string& path,
-                     const json::value& body) const {
+base::Result<json::value> ApiProber::call(const std::string& method, const std::string& path,
+                                          const json::value& body) const {
     return ApiEndpoint{server.url, server.tls, time_left()}.call(method, path, body);
 }
 
-Fact ApiProber::controllers_canary() const {
+base::Result<Canary> ApiProber::controllers_canary() const {
     json::value pod = json::parse(kCanaryPod);
     // So that it does not adopt the scheduler's canary.
     pod.at("metadata").at("labels").at("coxctl-doctor") = "replicaset";
@@ -138,30 +141,51 @@ Fact ApiProber::controllers_canary() const {
         {"template", pod}};
     return run_canary(*this, "/apis/apps/v1/namespaces/kube-system/replicasets",
                       json::object{{"metadata", pod.at("metadata")}, {"spec", spec}},
-                      "/status/observedGeneration");
+                      "/status/observedGeneration", "kube-controller-manager");
 }
 
-Fact ApiProber::scheduler_canary() const {
+base::Result<Canary> ApiProber::scheduler_canary() const {
     return run_canary(*this, "/api/v1/namespaces/kube-system/pods", json::parse(kCanaryPod),
-                      "/status/conditions/0");
+                      "/status/conditions/0", "kube-scheduler");
 }
 
-Fact ApiProber::kubelets() const {
-    std::map<std::string, std::vector<std::string>> out;
+base::Result<Kubelets> ApiProber::kubelets() const {
+    Kubelets out;
     for (std::string next;;) {
         TRY(const json::value page,
             call("GET", "/api/v1/nodes?limit=500&continue=" + net::percent_encode(next)));
-        for (const auto& node : array_at(page, "/items"))
-            out[string_at(node, "/status/nodeInfo/kubeletVersion")].push_back(
-                string_at(node, "/metadata/name"));
+        for (const auto& node : array_at(page, "/items")) {
+            const std::string name = string_at(node, "/metadata/name");
+            out.by_version[string_at(node, "/status/nodeInfo/kubeletVersion")].push_back(name);
+            for (const auto& condition : array_at(node, "/status/conditions"))
+                if (string_at(condition, "/type") == "Ready")
+                    (string_at(condition, "/status") == "True" ? out.ready : out.not_ready)
+                        .push_back(name);
+        }
         next = string_at(page, "/metadata/continue");
-        if (next.empty()) return json::value_from(out);
+        if (next.empty()) return out;
     }
 }
 
-Fact ApiProber::api_services() const {
+TextByName ApiProber::kubelet_errors(std::vector<std::string> nodes) const {
+    constexpr std::size_t kSample = 3;
+    nodes.resize(std::min(nodes.size(), kSample));
+    TextByName out;
+    for (const std::string& node : nodes) {
+        const auto response =
+            http_call(server.url + "/api/v1/nodes/" + net::percent_encode(node) + "/proxy/healthz",
+                      server.tls, time_left() / 3);
+        if (!response)
+            out[node] = response.error().message;
+        else if (response->status != 200)
+            out[node] = fmt::format("HTTP status {}, {:.300}", response->status, response->text());
+    }
+    return out;
+}
+
+base::Result<TextByName> ApiProber::api_services() const {
     TRY(const json::value list, call("GET", "/apis/apiregistration.k8s.io/v1/apiservices"));
-    json::object out;
+    TextByName out;
     for (const auto& service : array_at(list, "/items"))
         for (const auto& condition : array_at(service, "/status/conditions"))
             if (string_at(condition, "/type") == "Available" &&
@@ -170,36 +194,37 @@ Fact ApiProber::api_services() const {
     return out;
 }
 
-Fact ApiProber::webhooks() const {
+base::Result<Webhooks> ApiProber::webhooks() const {
     WebhookServers found;
-    json::array hooks;
+    std::vector<Webhook> hooks;
     for (const std::string resource :
          {"mutatingwebhookconfigurations", "validatingwebhookconfigurations"}) {
         TRY(const json::value list,
             call("GET", "/apis/admissionregistration.k8s.io/v1/" + resource));
         for (const auto& object : array_at(list, "/items"))
             for (const auto& hook : array_at(object, "/webhooks")) {
-                TRY(json::array indexes, found.add(*this, value_at(hook, "/clientConfig")));
-                hooks.push_back(json::object{
-                    {"name", string_at(hook, "/name")},
-                    {"object", resource + "/" + string_at(object, "/metadata/name")},
-                    {"required", string_at(hook, "/failurePolicy") != "Ignore"},
-                    {"servers", std::move(indexes)},
-                    {"service", string_at(hook, "/clientConfig/service/namespace") + "/" +
-                                    string_at(hook, "/clientConfig/service/name")}});
+                TRY(auto indexes, found.add(*this, value_at(hook, "/clientConfig")));
+                hooks.push_back({.name = string_at(hook, "/name"),
+                                 .object = resource + "/" + string_at(object, "/metadata/name"),
+                                 .service = string_at(hook, "/clientConfig/service/namespace") +
+                                            "/" + string_at(hook, "/clientConfig/service/name"),
+                                 .required = string_at(hook, "/failurePolicy") != "Ignore",
+                                 .servers = std::move(indexes)});
             }
     }
-    return json::object{{"servers", std::move(found.servers)}, {"hooks", std::move(hooks)}};
+    return Webhooks{std::move(found.servers), std::move(hooks)};
 }
 
-Fact ApiProber::endpoint(const std::string& kubeconfig, std::vector<ClusterNode> nodes) const {
+base::Result<EndpointUse> ApiProber::endpoint(const std::string& kubeconfig,
+                                              std::vector<ClusterNode> nodes) const {
     TRY(const api::Kubeconfig admin, api::read_kubeconfig(kubeconfig));
     const ApiProber outside{{"https://" + admin.client.endpoint.to_string(),
                              admin.client.tls.value_or(net::ClientTls())},
                             deadline};
     const std::string& url = outside.server.url;
-    if (const Fact read = outside.call("GET", "/api/v1/namespaces/kube-system"); !read)
-        return read.error().with_context(url);
+    const auto read = outside.call("GET", "/api/v1/namespaces/kube-system");
+    EndpointUse out{url, !read && read.error().message.find("is forbidden") != std::string::npos};
+    if (!read && !out.is_forbidden) return read.error().with_context(url);
     // Even a random choice misses a backend in fewer than one of a million runs.
     for (std::size_t tries = 15 * nodes.size(); tries > 0 && !nodes.empty(); --tries) {
         const auto response =
@@ -210,10 +235,9 @@ Fact ApiProber::endpoint(const std::string& kubeconfig, std::vector<ClusterNode>
                    hosts::served_by(node.client_url);
         });
     }
-    json::array unused;
     for (const auto& node : nodes)
-        unused.emplace_back(node.name);
-    return json::object{{"url", url}, {"unused", std::move(unused)}};
+        out.unused.push_back(node.name);
+    return out;
 }
 
 }  // namespace tools

@@ -2,12 +2,10 @@
 // The facts that `coxctl doctor` gets through the Kubernetes API. Each function blocks until the
 // deadline at most. Any thread.
 
-#include "hosts/lifecycle/agent/node_call.h"
+#include "hosts/lifecycle/doctor/facts.h"
 #include "hosts/lifecycle/host_api.h"
 
 namespace tools {
-
-using Fact = base::Result<boost::json::value>;
 
 struct ApiProber {
     ApiEndpoint server;  // one that is ready
@@ -15,22 +13,21 @@ struct ApiProber {
 
     base::Millis time_left() const;
 
-    // {acted}: whether the controllers update a new ReplicaSet without replicas.
-    Fact controllers_canary() const;
-    // {acted}: whether the scheduler reports on a new pod that fits no node.
-    Fact scheduler_canary() const;
-    // The names of the Nodes, by kubelet version.
-    Fact kubelets() const;
-    // The reasons of the unavailable APIServices, by name.
-    Fact api_services() const;
-    // {servers: [ServerProbe], hooks: [{name, object, required, servers: [INDEX], service}]}
-    Fact webhooks() const;
-    // {url, unused: [NAME]}: uses `kubeconfig`, and finds the `nodes` that its server never
-    // reaches.
-    Fact endpoint(const std::string& kubeconfig, std::vector<ClusterNode> nodes) const;
+    // Whether the controllers update a new ReplicaSet without replicas.
+    base::Result<Canary> controllers_canary() const;
+    // Whether the scheduler reports on a new pod that fits no node.
+    base::Result<Canary> scheduler_canary() const;
+    base::Result<Kubelets> kubelets() const;
+    // For the first few of `nodes`, why the API server cannot reach the kubelet.
+    TextByName kubelet_errors(std::vector<std::string> nodes) const;
+    base::Result<TextByName> api_services() const;
+    base::Result<Webhooks> webhooks() const;
+    // Uses `kubeconfig`, and finds the `nodes` that its server never reaches.
+    base::Result<EndpointUse> endpoint(const std::string& kubeconfig,
+                                       std::vector<ClusterNode> nodes) const;
 
-    Fact call(const std::string& method, const std::string& path,
-              const boost::json::value& body = nullptr) const;
+    base::Result<boost::json::value> call(const std::string& method, const std::string& path,
+                                          const boost::json::value& body = nullptr) const;
 };
 
 }  // namespace tools

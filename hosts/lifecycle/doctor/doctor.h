@@ -1,14 +1,13 @@
 #pragma once
 // `coxctl doctor`. gather_facts() looks at the cluster as a client does, and diagnose() judges what
-// it saw. The facts are JSON, so that a support bundle can hold them. They contain no secrets. A
-// fact that could not be had is {"error": MESSAGE, "code": NAME}, and one that was not sought is
-// absent.
+// it saw.
 
 #include <boost/json/value.hpp>
 #include <string>
 #include <vector>
 
-#include "hosts/lifecycle/master_host.h"
+#include "hosts/lifecycle/doctor/facts.h"
+#include "hosts/lifecycle/engine/operation.h"
 
 namespace tools {
 
@@ -20,7 +19,7 @@ struct DoctorOptions {
 };
 
 // Needs no quorum. Blocks for about `options.timeout` at most.
-boost::json::value gather_facts(const MasterHost& host, const DoctorOptions& options);
+Facts gather_facts(const MasterHost& host, const DoctorOptions& options);
 
 struct Finding {
     bool is_error = false;  // otherwise a warning
@@ -30,21 +29,28 @@ struct Finding {
     std::string cure;
 };
 
-// Errors come first. A check that could not be made is a finding too, unless another finding names
-// the cause, or it is among the unfinished_scans(). Pure.
-std::vector<Finding> diagnose(const boost::json::value& facts);
-// What could not be read in full within the timeout, such as "the data of cp1". Pure.
-std::vector<std::string> unfinished_scans(const boost::json::value& facts);
+struct Diagnosis {
+    // Errors come first. A check that could not be made is a finding too, unless another finding
+    // names the cause, or it is `unfinished`.
+    std::vector<Finding> findings;
+    // What could not be read in full within the timeout, such as "the data of cp1".
+    std::vector<std::string> unfinished;
+};
+
+// Both are pure.
+Diagnosis diagnose(const Facts& facts);
+std::vector<MemberState> member_states(const Facts& facts);
 
 std::string findings_text(const std::vector<Finding>& findings);
-boost::json::value findings_json(const boost::json::value& facts);
+boost::json::value findings_json(const Facts& facts);
 
 // Prints the findings of a quick look to standard error, if there are any and this node runs. They
 // do not stop a command, which may be the cure. `when` is such as "before the restart".
-void print_checkup(const std::string& directory, std::string_view when);
+// Returns the members that it has seen.
+std::vector<MemberState> print_checkup(const std::string& directory, std::string_view when);
 
 // Writes a gzipped tar archive with the findings, the facts and this node's log.
-base::Status write_support_bundle(const MasterHost& host, const boost::json::value& facts,
+base::Status write_support_bundle(const MasterHost& host, const Facts& facts,
                                   const std::string& path);
 
 }  // namespace tools

@@ -10,7 +10,10 @@
 #include "hosts/lifecycle/doctor/doctor.h"
 #include "hosts/lifecycle/host_store.h"
 #include "hosts/lifecycle/live_cluster.h"
+#include "hosts/lifecycle/network_probes.h"
+#include "hosts/lifecycle/own_address.h"
 #include "hosts/lifecycle/quarantine.h"
+#include "hosts/lifecycle/spec/convergence.h"
 #include "kvstore/admin/key_calls.h"
 #include "kvstore/admin/known_peers.h"
 
@@ -24,32 +27,34 @@ namespace {
 // For ending the calls and printing the verdict.
 constexpr base::Millis kExitTime{250};
 
-json::value recorded(Fact fact) {
-    if (fact) return std::move(*fact);
-    return {{"error", fact.error().message}, {"code", base::code_name(fact.error().code)}};
+// HOST:PORT, with the URL's own port unless there is another.
+std::string address_of(const std::string& url, std::uint16_t port = 0) {
+    const auto own = net::Endpoint::parse(url);
+    return own ? net::Endpoint{own->host, port != 0 ? port : own->port}.to_string() : "";
 }
 
-bool has_fact(const json::object& facts, const char* key) {
-    return facts.contains(key) && string_at(facts.at(key), "/error").empty();
-}
-
-// Facts that are sought concurrently, and stored when the round ends.
+// Facts that are sought concurrently. None may be read until finish() has returned.
 class Round {
   public:
-    void seek(json::object* into, const char* key, std::function<Fact()> probe) {
-        pending_.emplace_back(into, key, std::async(std::launch::async, std::move(probe)));
+    template <class T, class Probe>
+    void seek(Fact<T>* into, const Probe& probe) {
+        start([into, probe] { *into = probe(); });
     }
     void wait_until(base::SteadyTime time) const {
-        for (const auto& [into, key, result] : pending_)
-            result.wait_until(time);
+        for (const auto& one : pending_)
+            one.wait_until(time);
     }
     void finish() {
-        for (auto& [into, key, result] : std::exchange(pending_, {}))
-            (*into)[key] = recorded(result.get());
+        for (auto& one : std::exchange(pending_, {}))
+            one.get();
     }
 
   private:
-    std::vector<std::tuple<json::object*, const char*, std::future<Fact>>> pending_;
+    void start(std::function<void()> work) {
+        pending_.push_back(std::async(std::launch::async, std::move(work)));
+    }
+
+    std::vector<std::future<void>> pending_;
 };
 
 class Gatherer {
@@ -60,42 +65,36 @@ class Gatherer {
           prober_{{"", host.api_tls()},
                   std::chrono::steady_clock::now() + options.timeout - kExitTime} {}
 
-    json::value run() {
+    Facts run(const Spec& settings) {
         const auto nodes = find_members();
         if (!nodes) {
-            facts_["members"] = recorded(nodes.error());
+            facts_.members_error = nodes.error().message;
             look_for_quorum(remembered_members(host_));
+            if (!may_be_own(host_.address())) facts_.lost_address = host_.address();
             return std::move(facts_);
         }
+        const auto api = net::Endpoint::parse(host_.api_url()).value_or(net::Endpoint());
         for (const auto& node : *nodes)
-            members_.push_back({node,
-                                {{"name", node.name},
-                                 {"id", std::to_string(node.id)},
-                                 {"peer", node.peer_url},
-                                 {"learner", node.is_learner},
-                                 {"started", !node.client_url.empty()}}});
+            members_.push_back({node.name, node, address_of(node.peer_url),
+                                address_of(node.client_url),
+                                node.is_learner ? "" : address_of(node.client_url, api.port)});
+        facts_.kubernetes = setting_of(settings, kReleaseKey);
+        if (const std::string vip = setting_of(settings, "vip"); !vip.empty())
+            facts_.vip = net::Endpoint{vip, api.port}.to_string();
         if (options_.allows_for_latency) allow_for_latency();
-        facts_["kubernetes"] = setting_of(host_.settings().value_or(Spec()), kReleaseKey);
         look_at_members();
         std::set<std::string> silent;
-        for (const Member& m : members_)
-            if (m.facts.contains("metrics") && !has_fact(m.facts, "metrics"))
-                silent.insert(m.node.client_url);
+        for (const MemberFacts& m : members_)
+            if (m.metrics.failed()) silent.insert(m.node.client_url);
+        // Behind NAT, a host responds at an address that it does not have.
+        if (silent.contains(host_.client_url()) && !may_be_own(host_.address()))
+            facts_.lost_address = host_.address();
         look_for_quorum(silent);
         if (!options_.is_quick) look_deeper();
-        json::array list;
-        for (auto& member : members_)
-            list.emplace_back(std::move(member.facts));
-        facts_["members"] = std::move(list);
         return std::move(facts_);
     }
 
   private:
-    struct Member {
-        ClusterNode node;
-        json::object facts;
-    };
-
     base::Result<std::vector<ClusterNode>> find_members() const {
         auto nodes = list_nodes(host_, host_.client_url(), options_.timeout / 5);
         const auto peers =
@@ -114,42 +113,45 @@ class Gatherer {
         return store;
     }
 
-    Fact report_of(const ClusterNode& node, base::Millis timeout) const {
+    base::Result<NodeReport> report_of(const ClusterNode& node, base::Millis timeout) const {
         const auto now = [] {
             return std::chrono::duration<double>(hosts::Clock::now().time_since_epoch()).count();
         };
         const double sent = now();
-        TRY(json::value report, call_node(host_, node, "report", nullptr, timeout));
+        TRY(auto report, ask_node<NodeReport>(host_, node, "report", nullptr, timeout));
         // The least offset that the round trip cannot explain.
-        const double theirs = number_at(report, "/time");
-        report.as_object()["clockOffset"] =
-            theirs - std::clamp(theirs, sent, std::max(sent, now()));
+        report.clock_offset = report.time - std::clamp(report.time, sent, std::max(sent, now()));
         return report;
     }
 
-    Fact status_of(const ClusterNode& node, base::Millis timeout) const {
+    base::Result<StoreStatus> status_of(const ClusterNode& node, base::Millis timeout) const {
         TRY(const Target store, store_of(node, timeout));
         TRY(const auto s, call_at<pb::StatusResponse>(store, "/etcdserverpb.Maintenance/Status",
                                                       pb::StatusRequest()));
-        return json::object{{"cluster", fmt::format("{:x}", s.header().cluster_id())},
-                            {"id", std::to_string(s.header().member_id())},
-                            {"leader", std::to_string(s.leader())},
-                            {"revision", s.header().revision()},
-                            {"applied", s.raftappliedindex()},
-                            {"size", s.dbsize()},
-                            {"quota", s.dbsizequota()},
-                            {"alarms", json::array(s.errors().begin(), s.errors().end())}};
+        return StoreStatus{.cluster = fmt::format("{:x}", s.header().cluster_id()),
+                           .id = s.header().member_id(),
+                           .leader = s.leader(),
+                           .revision = s.header().revision(),
+                           .applied = double(s.raftappliedindex()),
+                           .size = double(s.dbsize()),
+                           .quota = double(s.dbsizequota()),
+                           .alarms = {s.errors().begin(), s.errors().end()}};
     }
 
-    static Fact page(const std::string& url, const net::ClientTls& tls, base::Millis timeout) {
-        TRY(const std::string text, http_get(url, tls, timeout));
-        return json::value(text);
-    }
-
-    std::string api_url_of(const Member& member) const {
-        if (has_fact(member.facts, "report")) return string_at(member.facts.at("report"), "/api");
-        const std::string &url = member.node.client_url, own = host_.api_url();
-        return url.substr(0, url.rfind(':')) + own.substr(own.rfind(':'));
+    base::Result<TextByName> links_of(const MemberFacts& from, base::Millis timeout) const {
+        // With a VIP, each voter is a load balancer too.
+        const bool balances = !facts_.vip.empty() && !from.node.is_learner;
+        std::vector<std::string> addresses{balances ? facts_.vip : ""};
+        for (const MemberFacts& to : members_) {
+            if (&to == &from || !to.metrics) continue;
+            addresses.insert(addresses.end(), {to.peer, to.client});
+            if (balances) addresses.insert(addresses.end(), {to.api, to.proxy});
+        }
+        std::erase(addresses, "");
+        return ask_node<TextByName>(host_, from.node, "links",
+                                    json::object{{"addresses", json::value_from(addresses)},
+                                                 {"timeout", timeout.count() / 2}},
+                                    timeout);
     }
 
     // A cluster that is down gets no more time for the checks.
@@ -164,92 +166,109 @@ class Gatherer {
     void look_at_members() {
         Round round;
         const base::Millis timeout = prober_.time_left() * 3 / 10;
-        for (Member& m : members_) {
+        for (MemberFacts& m : members_) {
             if (m.node.client_url.empty()) continue;
-            round.seek(&m.facts, "metrics", [&] {
-                return page(m.node.client_url + "/metrics", host_.tls().client(), timeout);
+            round.seek(&m.metrics, [&] {
+                return http_get(m.node.client_url + "/metrics", host_.tls().client(), timeout);
             });
-            round.seek(&m.facts, "report", [&] { return report_of(m.node, timeout); });
+            round.seek(&m.report, [&] { return report_of(m.node, timeout); });
         }
         round.finish();
-        for (Member& m : members_) {
-            if (!has_fact(m.facts, "metrics")) continue;
-            round.seek(&m.facts, "status", [&] { return status_of(m.node, timeout); });
+        for (MemberFacts& m : members_) {
+            if (!m.report || m.node.is_learner) continue;
+            m.api = address_of(m.report->api);
+            if (const auto port =
+                    std::strtoul(m.report->setting("proxy-protocol-port").c_str(), nullptr, 0))
+                m.proxy = address_of(m.report->api, std::uint16_t(port));
+        }
+        for (MemberFacts& m : members_) {
+            if (m.metrics.failed())
+                round.seek(&m.ports, [&] {
+                    return probe_ports({m.peer, m.client, m.api}, timeout / 2);
+                });
+            if (!m.metrics) continue;
+            round.seek(&m.status, [&] { return status_of(m.node, timeout); });
+            if (m.report) round.seek(&m.links, [&] { return links_of(m, timeout); });
             if (m.node.is_learner) continue;
-            round.seek(&m.facts, "quorum", [&] {
-                return page(m.node.client_url + "/readyz/linearizable_read", host_.tls().client(),
-                            timeout);
+            round.seek(&m.quorum, [&] {
+                return http_get(m.node.client_url + "/readyz/linearizable_read",
+                                host_.tls().client(), timeout);
             });
-            round.seek(&m.facts, "ready", [&, url = api_url_of(m)] {
-                return page(url + "/readyz", host_.api_tls(), timeout);
+            round.seek(&m.ready, [&] {
+                return http_get("https://" + m.api + "/readyz", host_.api_tls(), timeout);
             });
         }
         round.finish();
     }
+
+    static bool has_quorum(const MemberFacts& m) { return bool(m.quorum); }
 
     // Members that do not respond to this node may have a quorum without it.
     void look_for_quorum(const std::set<std::string>& silent) {
-        const auto has_quorum = [](const Member& m) { return has_fact(m.facts, "quorum"); };
         if (silent.empty() || std::ranges::any_of(members_, has_quorum)) return;
         if (const auto live = find_live_cluster(host_, silent, prober_.time_left() / 2))
-            facts_["liveCluster"] = *live;
+            facts_.live_cluster = *live;
     }
 
-    Fact hash_of(const ClusterNode& node, std::int64_t revision) const {
+    base::Result<DataHash> hash_of(const ClusterNode& node, std::int64_t revision) const {
         TRY(const Target store, store_of(node, prober_.time_left()));
         pb::HashKVRequest request;
         request.set_revision(revision);
         TRY(const auto h,
             call_at<pb::HashKVResponse>(store, "/etcdserverpb.Maintenance/HashKV", request));
-        return json::object{{"hash", h.hash()}, {"compacted", h.compact_revision()}};
+        return DataHash{h.hash(), h.compact_revision()};
     }
 
     // The activities under a prefix of quarantine.h, each as ROLE/ACTIVITY.
-    Fact activities_at(const ClusterNode& node, const char* prefix) const {
+    base::Result<std::vector<std::string>> activities_at(const ClusterNode& node,
+                                                         const char* prefix) const {
         TRY(const Target store, store_of(node, prober_.time_left()));
         StoreSession session(store, store.timeout);
         TRY(const KeyValues found, read_prefix(session, prefix));
-        json::array out;
+        std::vector<std::string> out;
         for (const auto& [name, kv] : found)
             out.emplace_back(name);
         return out;
     }
 
+    base::Result<std::string> unfinished_rollout(const ClusterNode& node) const {
+        TRY(const auto keyring, stored_keyring(host_, {node.client_url}, prober_.time_left()));
+        TRY(const StoredSpec stored, StoredSpec::from(keyring));
+        return stored.rollout.command;
+    }
+
     void look_deeper() {
-        for (const Member& m : members_) {
-            if (has_fact(m.facts, "ready") && has_fact(m.facts, "quorum") &&
-                prober_.server.url != host_.api_url())
-                prober_.server.url = api_url_of(m);
-        }
+        for (const MemberFacts& m : members_)
+            if (m.ready && m.quorum && prober_.server.url != host_.api_url())
+                prober_.server.url = "https://" + m.api;
         Round round;
-        const auto current = std::ranges::find_if(
-            members_, [](const Member& m) { return has_fact(m.facts, "quorum"); });
+        const auto current = std::ranges::find_if(members_, has_quorum);
         if (current != members_.end()) {
-            round.seek(&facts_, "quarantine",
+            round.seek(&facts_.quarantine,
                        [&] { return activities_at(current->node, kQuarantinePrefix); });
-            round.seek(&facts_, "crashes",
-                       [&] { return activities_at(current->node, kCrashPrefix); });
+            round.seek(&facts_.crashes, [&] { return activities_at(current->node, kCrashPrefix); });
+            round.seek(&facts_.rollout, [&] { return unfinished_rollout(current->node); });
         }
-        std::shared_future<Fact> webhooks;
+        std::shared_future<base::Result<Webhooks>> webhooks;
         if (!prober_.server.url.empty()) {
             webhooks = std::async(std::launch::async, [this] { return prober_.webhooks(); });
-            round.seek(&facts_, "webhooks", [webhooks] { return webhooks.get(); });
+            round.seek(&facts_.webhooks, [webhooks] { return webhooks.get(); });
             seek_api_facts(&round);
         }
-        for (Member& m : members_) {
-            if (!has_fact(m.facts, "report")) continue;
-            round.seek(&m.facts, "backup", [&] {
-                return call_node(host_, m.node, "backup-status", nullptr, prober_.time_left());
+        for (MemberFacts& m : members_) {
+            if (!m.report) continue;
+            round.seek(&m.backup, [&] {
+                return ask_node<BackupReport>(host_, m.node, "backup-status", nullptr,
+                                              prober_.time_left());
             });
             if (m.node.is_learner) continue;
-            round.seek(&m.facts, "probe", [&, webhooks] {
-                json::array servers;
-                if (webhooks.valid() && webhooks.get())
-                    servers = array_at(*webhooks.get(), "/servers");
+            round.seek(&m.probe, [&, webhooks] {
+                const Webhooks known =
+                    webhooks.valid() ? webhooks.get().value_or(Webhooks()) : Webhooks();
                 const base::Millis left = prober_.time_left();
-                return call_node(
+                return ask_node<ProbeReport>(
                     host_, m.node, "probe",
-                    json::object{{"webhooks", servers},
+                    json::object{{"webhooks", json::value_from(known.servers)},
                                  {"timeout", std::min<std::int64_t>(10'000, left.count() * 2 / 3)}},
                     left);
             });
@@ -263,18 +282,20 @@ class Gatherer {
     // The facts whose cost grows with the data.
     void seek_scans(Round* round) {
         std::int64_t revision = INT64_MAX;
-        for (const Member& m : members_)
-            if (has_fact(m.facts, "quorum") && has_fact(m.facts, "status"))
-                revision = std::min(revision, m.facts.at("status").at("revision").as_int64());
-        for (Member& m : members_) {
-            if (has_fact(m.facts, "quorum") && has_fact(m.facts, "status"))
-                round->seek(&m.facts, "hash", [&, revision] { return hash_of(m.node, revision); });
-            if (!has_fact(m.facts, "report")) continue;
-            round->seek(&m.facts, "config-check", [&] {
-                return call_node(host_, m.node, "config-check", nullptr, prober_.time_left());
-            });
-            round->seek(&m.facts, "snapshot", [&] {
-                return call_node(host_, m.node, "backup", nullptr, prober_.time_left());
+        for (const MemberFacts& m : members_)
+            if (m.quorum && m.status) revision = std::min(revision, m.status->revision);
+        for (MemberFacts& m : members_) {
+            if (m.quorum && m.status)
+                round->seek(&m.hash, [&, revision] { return hash_of(m.node, revision); });
+            if (!m.report) continue;
+            // It reads the stored objects, which another finding says that it cannot.
+            if (m.is_up())
+                round->seek(&m.config_check, [&] {
+                    return call_node(host_, m.node, "config-check", nullptr, prober_.time_left());
+                });
+            round->seek(&m.snapshot, [&] {
+                return ask_node<BackupReport>(host_, m.node, "backup", nullptr,
+                                              prober_.time_left());
             });
         }
     }
@@ -284,23 +305,26 @@ class Gatherer {
     std::vector<ClusterNode> backends() const {
         const auto keyring = host_.files().open_keyring();
         std::vector<ClusterNode> out;
-        for (const Member& m : members_) {
-            if (!keyring || host_.identity(*keyring).api_url == api_url_of(m)) return {};
-            if (has_fact(m.facts, "ready") &&
-                string_at(m.facts.at("report"), "/settings/listen-api") == "one address")
+        for (const MemberFacts& m : members_) {
+            if (!keyring || host_.identity(*keyring).api_url == "https://" + m.api) return {};
+            if (m.ready && m.report && m.report->setting("listen-api") == "one address")
                 out.push_back(m.node);
         }
         return out;
     }
 
     void seek_api_facts(Round* round) {
-        round->seek(&facts_, "controllers", [this] { return prober_.controllers_canary(); });
-        round->seek(&facts_, "scheduler", [this] { return prober_.scheduler_canary(); });
-        round->seek(&facts_, "kubelets", [this] { return prober_.kubelets(); });
-        round->seek(&facts_, "apiservices", [this] { return prober_.api_services(); });
+        round->seek(&facts_.controllers, [this] { return prober_.controllers_canary(); });
+        round->seek(&facts_.scheduler, [this] { return prober_.scheduler_canary(); });
+        round->seek(&facts_.kubelets, [this] {
+            auto kubelets = prober_.kubelets();
+            if (kubelets) facts_.kubelet_errors = prober_.kubelet_errors(kubelets->ready);
+            return kubelets;
+        });
+        round->seek(&facts_.apiservices, [this] { return prober_.api_services(); });
         // A standby's kubeconfig may name the standby itself.
         if (!host_.is_standby())
-            round->seek(&facts_, "endpoint", [this, nodes = backends()] {
+            round->seek(&facts_.endpoint, [this, nodes = backends()] {
                 return prober_.endpoint(host_.files().kubeconfig(), nodes);
             });
     }
@@ -308,16 +332,16 @@ class Gatherer {
     const MasterHost& host_;
     const DoctorOptions options_;
     ApiProber prober_;
-    std::vector<Member> members_;
-    json::object facts_;
+    Facts facts_;
+    std::vector<MemberFacts>& members_ = facts_.members;
 };
 
 }  // namespace
 
-json::value gather_facts(const MasterHost& host, const DoctorOptions& options) {
-    if (host.settings().value_or(Spec()).contains("migration-etcd-server"))
-        return json::object{{"onEtcd", true}};
-    return Gatherer(host, options).run();
+Facts gather_facts(const MasterHost& host, const DoctorOptions& options) {
+    const Spec settings = host.settings().value_or(Spec());
+    if (settings.contains("migration-etcd-server")) return {.on_etcd = true};
+    return Gatherer(host, options).run(settings);
 }
 
 }  // namespace tools

@@ -50,9 +50,8 @@ std::string findings_text(const std::vector<Finding>& findings) {
     return out;
 }
 
-json::value findings_json(const json::value& facts) {
-    const auto findings = diagnose(facts);
-    const auto unfinished = unfinished_scans(facts);
+json::value findings_json(const Facts& facts) {
+    const auto [findings, unfinished] = diagnose(facts);
     const char* clean = unfinished.empty() ? "healthy" : "incomplete";
     const auto severity = [](const Finding& f) { return f.is_error ? "error" : "warning"; };
     json::array list;
@@ -67,9 +66,9 @@ json::value findings_json(const json::value& facts) {
                         {"unfinished", json::value_from(unfinished)}};
 }
 
-void print_checkup(const std::string& directory, std::string_view when) {
+std::vector<MemberState> print_checkup(const std::string& directory, std::string_view when) {
     const auto host = MasterHost::open(directory);
-    if (!host || !host->runs()) return;
+    if (!host || !host->runs()) return {};
     // A member that has just started publishes its client URL a moment later.
     retry_for(base::Millis(3000), [&] {
         const auto nodes = list_nodes(*host, host->client_url(), base::Millis(500));
@@ -77,21 +76,23 @@ void print_checkup(const std::string& directory, std::string_view when) {
             return node.name == host->name() && node.client_url.empty();
         });
     });
-    auto findings = diagnose(gather_facts(*host, {base::Millis(3000), true, true}));
+    const Facts facts = gather_facts(*host, {base::Millis(3000), true, true});
+    auto findings = diagnose(facts).findings;
     // That is the usual reason for a restart.
     std::erase_if(findings, [&](const Finding& f) {
         return f.check == "edited" && f.subject == host->name();
     });
     if (!findings.empty())
         fmt::print(stderr, "coxctl doctor reports {}:\n{}", when, findings_text(findings));
+    return member_states(facts);
 }
 
-base::Status write_support_bundle(const MasterHost& host, const json::value& facts,
+base::Status write_support_bundle(const MasterHost& host, const Facts& facts,
                                   const std::string& path) {
     const auto log = host.recent_log();
     if (!log) say("the bundle lacks this node's log: {}", log.error().message);
     const std::string archive = tar_entry("findings.json", json::serialize(findings_json(facts))) +
-                                tar_entry("facts.json", json::serialize(facts)) +
+                                tar_entry("facts.json", json_of(facts)) +
                                 (log ? tar_entry("log", *log) : "") +
                                 std::string(2 * kTarBlock, '\0');
     net::Gzip gzip;

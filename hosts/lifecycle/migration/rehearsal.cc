@@ -106,15 +106,15 @@ class Rehearsal {
             const std::string file = node_.pods.directory() + name;
             if (std::error_code ec; !fs::exists(file, ec) && !ec) continue;
             const auto config = api::read_kubeconfig(file);
-            const auto use_at = [&](const std::string& url) -> Fact {
+            const auto use_at = [&](const std::string& url) -> base::Result<json::value> {
                 if (!config) return config.error();
                 net::ClientTls tls = config->client.tls.value_or(net::ClientTls());
                 if (tls.server_name.empty()) tls.server_name = config->client.endpoint.host;
                 return ApiEndpoint{url, tls}.call("GET", "/api");
             };
-            if (const Fact before = use_at(old.url); !before)
+            if (const auto before = use_at(old.url); !before)
                 warnings_.push_back("cannot try " + file + ": " + before.error().message);
-            else if (const Fact after = use_at(api.url); !after)
+            else if (const auto after = use_at(api.url); !after)
                 blockers_.push_back(file + " would stop working: " + after.error().message);
         }
         return {};
@@ -167,24 +167,22 @@ class Rehearsal {
             warnings_.emplace_back("cannot try the admission webhooks through an egress proxy");
             return {};
         }
-        TRY(const json::value found,
+        TRY(const Webhooks found,
             ApiProber{api, std::chrono::steady_clock::now() + api.timeout}.webhooks());
         TRY(const Spec settings, spec_from_lines(node_.kubeadm.keyring.settings));
         std::vector<base::Status> results;
-        for (const auto& server : array_at(found, "/servers"))
-            results.push_back(probe_server({string_at(server, "/url"), string_at(server, "/ca"),
-                                            string_at(server, "/serverName")},
-                                           settings, base::Millis(5000)));
-        for (const auto& hook : array_at(found, "/hooks")) {
-            std::string problem =
-                array_at(hook, "/servers").empty() ? "its Service has no ready endpoint" : "";
-            for (const auto& index : array_at(hook, "/servers"))
-                if (const auto& result = results.at(index.to_number<std::size_t>()); !result)
+        results.reserve(found.servers.size());
+        for (const ServerProbe& server : found.servers)
+            results.push_back(probe_server(server, settings, base::Millis(5000)));
+        for (const auto& hook : found.hooks) {
+            std::string problem = hook.servers.empty() ? "its Service has no ready endpoint" : "";
+            for (const auto& index : hook.servers)
+                if (const auto& result = results.at(index); !result)
                     problem = result.error().message;
             if (!problem.empty())
-                (value_at(hook, "/required") == true ? blockers_ : warnings_)
-                    .push_back(fmt::format("this host cannot reach the webhook {}: {}",
-                                           string_at(hook, "/name"), problem));
+                (hook.required ? blockers_ : warnings_)
+                    .push_back(fmt::format("this host cannot reach the webhook {}: {}", hook.name,
+                                           problem));
         }
         return {};
     }

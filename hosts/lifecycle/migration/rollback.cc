@@ -3,8 +3,8 @@
 
 #include <filesystem>
 
+#include "hosts/lifecycle/derived_objects.h"
 #include "hosts/lifecycle/host_store.h"
-#include "hosts/lifecycle/kubeadm_config.h"
 #include "hosts/lifecycle/migration/migrating_node.h"
 #include "hosts/lifecycle/own_address.h"
 #include "hosts/lifecycle/progress.h"

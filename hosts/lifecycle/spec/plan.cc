@@ -1,11 +1,13 @@
 #include "hosts/lifecycle/spec/plan.h"
 
-#include <boost/json.hpp>
+#include <fmt/format.h>
 
-#include "hosts/lifecycle/host_api.h"
-#include "hosts/lifecycle/host_store.h"
-#include "hosts/lifecycle/progress.h"
-#include "kvstore/admin/key_calls.h"
+#include <algorithm>
+#include <set>
+#include <sstream>
+
+#include "hosts/lifecycle/described_json.h"
+#include "hosts/lifecycle/spec/setting_classes.h"
 
 namespace tools {
 
@@ -15,161 +17,217 @@ namespace {
 
 constexpr const char* kEncryptionKey = "encryption-provider-config";
 
-base::Result<hosts::Keyring> stored_keyring(const MasterHost& host) {
-    TRY(const Target store, host_target(host));
-    etcdserverpb::RangeRequest request;
-    request.set_key(std::string(hosts::kKeyringKey));
-    const auto found =
-        call_at<etcdserverpb::RangeResponse>(store, "/etcdserverpb.KV/Range", request);
-    if (!found)
-        return found.error().with_context(
-            "cannot read the specification, which needs a quorum (see coxctl doctor)");
-    if (found->kvs().empty()) return base::not_found("the datastore has no keyring");
-    TRY(const std::string key, host.files().cluster_key());
-    return hosts::open_keyring(found->kvs(0).value(), key);
-}
-
-base::Result<NodePlan> plan_node(const MasterHost& host, const ClusterNode& node,
-                                 const RolloutPlan& plan, const RolloutOptions& options,
-                                 bool is_adopted) {
-    TRY(const json::value report, call_node(host, node, "report"));
-    TRY(const json::value read, call_node(host, node, "config-read"));
-    const NodePaths paths{string_at(read, "/directory"), string_at(read, "/state")};
-    SpecChange change{resolve_spec(plan.from, paths), resolve_spec(plan.to, paths)};
-    if (is_adopted)
-        for (const auto& [key, file] : hosts::HostFiles(paths.directory).adopted_settings())
-            for (Spec* side : {&change.from, &change.to})
-                side->try_emplace(key, 1, file);
-    NodePlan out{.node = node, .before = string_at(read, "/config"), .specified = change.to};
-    // What an interrupted rollout has left on trial is not an override.
-    const std::string confirmed = string_at(read, "/confirmed");
-    TRY(const Spec own, parse_spec(confirmed, node.name + ": config.yaml"));
-    for (const auto& key : differing_keys(own, change.from)) {
-        if (!options.resets_overrides || may_differ(key)) continue;
-        if (key == kEncryptionKey && !setting_of(plan.to, key).starts_with(kSpecFiles)) continue;
-        change.from.erase(key);
-        if (own.contains(key)) change.from[key] = own.at(key);
+base::Result<NodePlan> plan_node(const PlanInput& in, const RolloutRecord& record,
+                                 const NodeInput& node) {
+    const auto& [report, files] = node;
+    const NodePaths paths{files.directory, files.state, in.is_adopted};
+    NodePlan out{.before = files.config,
+                 .committed = resolve_spec(in.stored.spec, paths),
+                 .specified = resolve_spec(record.to, paths),
+                 .overrides = files.overrides};
+    std::vector<Spec> bases = files.bases;
+    if (bases.empty()) {  // an earlier release
+        bases = {out.committed};
+        if (!in.stored.rollout.id.empty())
+            bases.push_back(resolve_spec(in.stored.rollout.to, paths));
     }
-    const auto merged = merge_spec(confirmed, change);
-    if (!merged) return merged.error().with_context(node.name);
-    out.after = *merged;
-    TRY(const Spec after, parse_spec(out.after, node.name + ": config.yaml"));
-    const json::array edited = array_at(report, "/edited");
-    if (std::ranges::count(edited, json::value(kEncryptionKey)) > 0)
+    // What an interrupted rollout has left on trial is not an override.
+    TRY(out.undone, converged(files.confirmed, bases, out.committed));
+    TRY(const Spec own, parse_spec(files.confirmed, "config.yaml"));
+    Spec reset = out.specified;
+    for (const auto& key : differing_keys(own, out.specified))
+        if (record.resets_overrides && !may_differ(key) &&
+            (key != kEncryptionKey || setting_of(record.to, key).starts_with(kSpecFiles)))
+            copy_setting(own, key, &reset);
+    bases.push_back(reset);
+    TRY(out.after, converged(files.confirmed, bases, out.specified));
+
+    if (std::ranges::count(report.edited, kEncryptionKey) > 0)
         return base::invalid_argument(
-            fmt::format("{} was edited in config.yaml on {}; run coxctl restart there",
-                        kEncryptionKey, node.name));
-    TRY(const Spec before, parse_spec(out.before, node.name + ": config.yaml"));
-    const std::string file = setting_of(after, kEncryptionKey);
+            fmt::format("{} was edited in config.yaml; run coxctl restart there", kEncryptionKey));
+    TRY(const Spec before, parse_spec(out.before, "config.yaml"));
+    TRY(const Spec after, parse_spec(out.after, "config.yaml"));
     out.changes_encryption =
-        file != setting_of(own, kEncryptionKey) || file != setting_of(before, kEncryptionKey);
-    out.overrides_encryption = file != setting_of(change.to, kEncryptionKey);
-    out.is_on_trial = value_at(report, "/trial/active") == true;
-    out.needs_restart =
-        options.restarts_all || out.after != out.before || !edited.empty() || out.is_on_trial;
+        !agree_on(after, own, kEncryptionKey) || !agree_on(after, before, kEncryptionKey);
+    out.needs_restart = record.restarts_all || out.after != out.before || !report.edited.empty() ||
+                        report.trial.active;
     return out;
 }
 
-base::Status plan_release(const RolloutOptions& options, RolloutPlan* plan) {
-    TRY(const api::Release current, release_of(plan->from));
+base::Status plan_release(const PlanInput& in, Spec* to) {
+    const Spec& from = in.stored.spec;
+    TRY(const api::Release current, release_of(from));
     // A file without the key must not take the cluster to the default version.
-    if (const auto it = plan->from.find(kReleaseKey); it != plan->from.end()) plan->to.insert(*it);
-    TRY(const api::Release specified, release_of(plan->to));
-    if (specified != current)
+    if (!to->contains(kReleaseKey)) copy_setting(from, kReleaseKey, to);
+    TRY(const api::Release specified, release_of(*to));
+    if (specified != current && specified != in.release)
         return base::invalid_argument(
             fmt::format("{} must stay {}; only coxctl upgrade --kubernetes changes it", kReleaseKey,
                         current.text()));
-    const api::Release wanted = options.release.value_or(current), next{current.minor + 1};
+    const api::Release wanted = in.release.value_or(current), next{current.minor + 1};
     if (wanted < current || wanted > next)
         return base::invalid_argument(
             fmt::format("--kubernetes: the cluster is at {}, {}", current.text(),
                         wanted < current ? "and its version cannot be lowered"
                                          : "so upgrade it to " + next.text() + " first"));
-    if (wanted == next) plan->to[kReleaseKey] = {next.text()};
+    if (wanted == next) (*to)[kReleaseKey] = {next.text()};
     return {};
 }
 
-json::array changes_between(const Spec& from, const Spec& to) {
-    json::array out;
-    for (const auto& key : differing_keys(from, to))
-        if (!is_per_host(key))
-            out.push_back(json::object{
-                {"key", key}, {"from", show_setting(from, key)}, {"to", show_setting(to, key)}});
-    return out;
+// No override takes a node to another Kubernetes version.
+base::Status check_node_releases(const PlanInput& in, RolloutPlan* plan) {
+    TRY(const api::Release wanted, release_of(plan->record.to));
+    for (const auto& [name, one] : plan->nodes) {
+        TRY(const auto running, api::parse_release(in.nodes.at(name).report.setting(kReleaseKey)));
+        if (running > wanted)
+            plan->hazards.push_back(fmt::format(
+                "{0} already runs Kubernetes {1}, and {2} may ignore objects that it has stored. "
+                "Finish with coxctl upgrade --kubernetes {1}.",
+                name, running.text(), wanted.text()));
+        TRY(const Spec after, parse_spec(one.after, name));
+        TRY(const api::Release next, release_of(after));
+        if (next != wanted)
+            return base::invalid_argument(
+                fmt::format("{} has Kubernetes {} in its config.yaml; run coxctl config apply "
+                            "--reset-overrides",
+                            name, next.text()));
+    }
+    return {};
+}
+
+// Each node compares only its own two files, so the new one must be the same on all.
+base::Status check_encryption_plan(const RolloutPlan& plan) {
+    if (std::ranges::none_of(plan.nodes, [](auto& n) { return n.second.changes_encryption; }) &&
+        agree_on(plan.from, plan.record.to, kEncryptionKey))
+        return {};
+    if (const auto file = setting_of(plan.record.to, kEncryptionKey);
+        !file.empty() && !file.starts_with(kSpecFiles))
+        return base::invalid_argument(fmt::format(
+            "{} cannot be rolled out unless it names a file in $FILES", kEncryptionKey));
+    for (const auto& [name, one] : plan.nodes) {
+        TRY(const Spec after, parse_spec(one.after, name));
+        if (!agree_on(after, one.specified, kEncryptionKey))
+            return base::invalid_argument(
+                fmt::format("{} overrides {}; use a file in $FILES, with --reset-overrides", name,
+                            kEncryptionKey));
+    }
+    return {};
+}
+
+// Any file may hold secrets, unless only these settings name it.
+bool is_public_file(const Spec& spec, const std::string& file) {
+    constexpr std::string_view kKeys[] = {"audit-policy-file", "authentication-config",
+                                          "authorization-config"};
+    bool is_named = false;
+    for (const auto& [key, values] : spec) {
+        if (std::ranges::count(values, file) == 0) continue;
+        if (std::ranges::count(kKeys, key) == 0) return false;
+        is_named = true;
+    }
+    return is_named;
+}
+
+// Adds the lines of the file in `own` that the one in `other` lacks.
+void add_own_lines(char sign, const Spec& own, const Spec& other, const std::string& file,
+                   json::array* out) {
+    std::istringstream ours(setting_of(own, file)), theirs(setting_of(other, file));
+    std::multiset<std::string> shared;
+    for (std::string line; std::getline(theirs, line);)
+        shared.insert(line);
+    const bool is_public = is_public_file(own, file);
+    std::string line;
+    for (int number = 1; std::getline(ours, line); ++number)
+        if (shared.extract(line).empty())
+            out->emplace_back(
+                fmt::format("{} line {}: {}", sign, number, is_public ? line : "CLASSIFIED"));
 }
 
 }  // namespace
 
-base::Result<RolloutPlan> plan_rollout(const MasterHost& host, const RolloutOptions& options) {
-    RolloutPlan plan;
-    TRY(const hosts::Keyring keyring, stored_keyring(host));
-    TRY(plan.from, spec_from_lines(keyring.settings));
-    TRY(plan.to, options.file.empty() ? plan.from : read_spec(options.file));
-    TRY_VOID(plan_release(options, &plan));
-    TRY(const auto nodes, list_nodes(host, host.client_url(), base::Millis(5000)));
-    for (const auto& node : nodes) {
-        TRY(plan.nodes.emplace_back(), plan_node(host, node, plan, options, keyring.is_adopted));
-    }
-    if (std::ranges::none_of(plan.nodes, &NodePlan::changes_encryption) &&
-        setting_of(plan.from, kEncryptionKey) == setting_of(plan.to, kEncryptionKey))
-        return plan;
-    // Each node compares only its own two files, so the new one must be the same on all.
-    if (const auto file = setting_of(plan.to, kEncryptionKey);
-        !file.empty() && !file.starts_with(kSpecFiles))
-        return base::invalid_argument(fmt::format(
-            "{} cannot be rolled out unless it names a file in $FILES", kEncryptionKey));
-    for (const NodePlan& one : plan.nodes)
-        if (one.overrides_encryption)
+base::Result<RolloutPlan> plan_rollout(const PlanInput& in) {
+    const StoredSpec& stored = in.stored;
+    RolloutPlan plan{.from = stored.spec, .record = in.wanted, .absent = in.absent};
+    Spec& to = plan.record.to;
+    TRY_VOID(plan_release(in, &to));
+    if (!stored.rollout.id.empty()) {
+        // The nodes keep what the interrupted one gave them until it is their turn.
+        plan.record.id = stored.rollout.id;
+        if ((in.wanted.restarts_all || in.release) && stored.rollout.to != to)
             return base::invalid_argument(
-                fmt::format("{} overrides {}; use a file in $FILES, with --reset-overrides",
-                            one.node.name, kEncryptionKey));
+                stored.rollout.command +
+                " has not finished; run coxctl rollout resume or coxctl rollout undo first");
+    }
+    // Those of a recorded rollout were accepted when it began.
+    if (stored.rollout.id.empty() || stored.rollout.to != to)
+        plan.hazards = setting_hazards(plan.from, to, in.database_bytes);
+    if (in.base_version != 0 && in.base_version != stored.version && to != plan.from &&
+        in.wanted.source != stored.source)
+        plan.hazards.push_back(fmt::format(
+            "The file is based on version {} of the specification, and would overwrite version {} "
+            "from {:?}. Repeat your edit on the output of coxctl config get.",
+            in.base_version, stored.version, stored.source));
+    for (const auto& [name, node] : in.nodes) {
+        auto one = plan_node(in, plan.record, node);
+        if (!one) return one.error().with_context(name);
+        plan.nodes[name] = std::move(*one);
+        // The absent ones probably run the same release.
+        if (node.files.bases.empty() && !in.absent.empty() && to != plan.from)
+            plan.hazards.push_back(
+                fmt::format("{} runs a release that does not catch up with a change that it has "
+                            "missed, and so may {}. Start all members first.",
+                            name, fmt::join(in.absent, ", ")));
+    }
+    TRY_VOID(check_encryption_plan(plan));
+    if (!in.wanted.command.empty()) TRY_VOID(check_node_releases(in, &plan));
     return plan;
 }
 
-base::Status print_plan(const RolloutPlan& plan, bool as_json) {
+base::Result<std::string> rolled_back(const NodePlan& plan, const NodeConfig& now) {
+    if (now.config == plan.after) return plan.undone;
+    return converged(now.config, now.bases, plan.committed);
+}
+
+base::Result<std::string> plan_text(const RolloutPlan& plan, bool as_json) {
     std::string text;
     const auto section = [&](const std::string& title, const Spec& from, const Spec& to) {
-        json::array changes = changes_between(from, to);
-        if (!changes.empty()) text += title + ":\n";
-        for (const auto& c : changes)
-            text += fmt::format("  {}: {} -> {}\n", string_at(c, "/key"), string_at(c, "/from"),
-                                string_at(c, "/to"));
+        json::array changes;
+        for (const auto& key : differing_keys(from, to)) {
+            if (is_per_host(key)) continue;
+            if (changes.empty()) text += title + ":\n";
+            const std::string was = show_setting(from, key), is = show_setting(to, key);
+            text += fmt::format("  {}: {} -> {}\n", key, was, is);
+            changes.push_back(json::object{{"key", key}, {"from", was}, {"to", is}});
+            if (!key.starts_with(kSpecFiles) || !from.contains(key) || !to.contains(key)) continue;
+            json::array& lines = changes.back().as_object()["lines"].emplace_array();
+            add_own_lines('-', from, to, key, &lines);
+            add_own_lines('+', to, from, key, &lines);
+            for (const auto& line : lines)
+                text += "    " + std::string(line.as_string()) + "\n";
+        }
         return changes;
     };
-    const json::array changes = section("Changes to the specification", plan.from, plan.to);
+    const json::array changes = section("Changes to the specification", plan.from, plan.record.to);
     json::object nodes;
-    for (const NodePlan& one : plan.nodes) {
-        TRY(const Spec before, parse_spec(one.before, one.node.name));
-        TRY(const Spec after, parse_spec(one.after, one.node.name));
-        nodes[one.node.name] = json::object{
-            {"changes", section("Changes on " + one.node.name, before, after)},
-            {"overrides", section("Overrides that stay on " + one.node.name, one.specified, after)},
+    for (const auto& [name, one] : plan.nodes) {
+        TRY(const Spec before, parse_spec(one.before, name));
+        TRY(const Spec after, parse_spec(one.after, name));
+        Spec effective = one.overrides;
+        effective.insert(after.begin(), after.end());
+        nodes[name] = json::object{
+            {"changes", section("Changes on " + name, before, after)},
+            {"overrides", section("Overrides that stay on " + name, one.specified, effective)},
             {"needsRestart", one.needs_restart}};
         if (one.needs_restart && one.before == one.after)
-            text += one.node.name + " needs a restart to apply or confirm its config.yaml.\n";
+            text += name + " needs a restart to apply or confirm its config.yaml.\n";
     }
-    if (as_json)
-        text = json::serialize(json::object{{"changes", changes}, {"nodes", nodes}}) + "\n";
-    fmt::print("{}", text.empty() ? "All nodes follow the specification.\n" : text);
-    (void)std::fflush(stdout);
-    return {};
-}
-
-base::Status print_spec_diff(const MasterHost& host, const RolloutOptions& options, bool as_json) {
-    TRY(const RolloutPlan plan, plan_rollout(host, options));
-    return print_plan(plan, as_json);
-}
-
-base::Status print_spec(const MasterHost& host, bool as_json) {
-    auto keyring = stored_keyring(host);
-    if (!keyring) {
-        say("this is this node's copy, because the datastore cannot be read: {}",
-            keyring.error().message);
-        TRY(keyring, host.files().open_keyring());
-    }
-    TRY(const Spec spec, spec_from_lines(keyring->settings));
-    fmt::print("{}", as_json ? json::serialize(json::value_from(spec)) + "\n" : spec_text(spec));
-    return {};
+    for (const auto& name : plan.absent)
+        text += name + " is unavailable. It catches up before it serves again.\n";
+    if (!as_json) return text.empty() ? "All nodes follow the specification.\n" : text;
+    return json::serialize(json::object{{"changes", changes},
+                                        {"nodes", nodes},
+                                        {"unavailable", json::value_from(plan.absent)},
+                                        {"hazards", json::value_from(plan.hazards)}}) +
+           "\n";
 }
 
 }  // namespace tools

@@ -1,188 +1,319 @@
 #include "hosts/lifecycle/spec/rollout.h"
 
-#include <boost/json.hpp>
+#include <algorithm>
+#include <boost/algorithm/string/replace.hpp>
+#include <filesystem>
 
-#include "hosts/lifecycle/agent/cluster_lock.h"
-#include "hosts/lifecycle/doctor/health_gate.h"
+#include "base/bytes.h"
+#include "base/file.h"
+#include "base/random.h"
+#include "hosts/lifecycle/derived_objects.h"
 #include "hosts/lifecycle/host_api.h"
 #include "hosts/lifecycle/host_store.h"
+#include "hosts/lifecycle/kubernetes_upgrade.h"
 #include "hosts/lifecycle/progress.h"
 #include "hosts/lifecycle/retry.h"
 #include "hosts/lifecycle/spec/plan.h"
+#include "hosts/lifecycle/spec/setting_classes.h"
 #include "hosts/lifecycle/upgrade.h"
+#include "hosts/lifecycle/vip.h"
+#include "kvstore/proto/rpc.pb.h"
 
 namespace tools {
 
 namespace json = boost::json;
+namespace pb = etcdserverpb;
 
 namespace {
 
 // A node waits this much longer for its confirmation than coxctl waits for the node.
-constexpr base::Millis kConfirmationTime = 2 * HealthGate::kMaxCheckTime;
+constexpr base::Millis kConfirmationTime = 2 * RollingChange::kMaxCheckTime;
+// A comment, so that earlier releases accept the file.
+constexpr std::string_view kVersionComment = "# Based on specification version ";
 
-class Rollout {
-  public:
-    Rollout(const MasterHost& host, const RolloutOptions& options, RolloutPlan plan)
-        : host_(host), options_(options), plan_(std::move(plan)) {}
-
-    // Changes nothing.
-    base::Status check() {
-        for (const NodePlan& one : plan_.nodes)
-            TRY_VOID(check_release(one));
-        std::erase_if(plan_.nodes, [](const NodePlan& one) { return !one.needs_restart; });
-        for (const NodePlan& one : plan_.nodes) {
-            say("checking the configuration on {}", one.node.name);
-            json::object request{{"config", one.after},
-                                 {"spec", json::value_from(spec_lines(plan_.to))}};
-            if (one.changes_encryption) request["changesEncryption"] = true;
-            TRY(const json::value done,
-                call_node(host_, one.node, "config-check", request, options_.timeout));
-            if (one.changes_encryption && value_at(done, "/checksEncryption") != true)
-                return base::unimplemented(
-                    one.node.name + ": its release cannot roll out encryption-provider-config");
-        }
-        if (plan_.nodes.empty()) return {};
-        TRY(gate_, HealthGate::open(host_, options_.dry_run));
-        // HAProxy uses the nodes that have its port, and falls back to the usual port if none has.
-        if (setting_of(plan_.from, "proxy-protocol-port") !=
-            setting_of(plan_.to, "proxy-protocol-port"))
-            for (const NodePlan& one : plan_.nodes)
-                gate_->ignore_backend(one.node);
-        std::ranges::stable_partition(
-            plan_.nodes, [&](const NodePlan& one) { return !gate_->was_leader(one.node); });
-        // Or the last API server that is ready could be the first to stop.
-        std::ranges::stable_partition(
-            plan_.nodes, [&](const NodePlan& one) { return gate_->was_unready(one.node); });
-        // Or its timer could restart it while another node is down.
-        std::ranges::stable_partition(plan_.nodes, &NodePlan::is_on_trial);
-        if (options_.dry_run)
-            for (const NodePlan& one : plan_.nodes)
-                say("would restart {}", one.node.name);
+base::Status read_wanted(const MasterHost& host, const RolloutOptions& options, PlanInput* in) {
+    if (options.resumes) {
+        in->wanted = in->stored.rollout;
+        if (in->wanted.id.empty()) return base::not_found("there is no unfinished rollout");
+        TRY(in->release, release_of(in->wanted.to));
         return {};
     }
+    in->release = options.release;
+    in->wanted = {.id = base::hex_encode(base::random_bytes(8)),
+                  .source = host.name(),
+                  .to = in->stored.spec,
+                  .resets_overrides = options.resets_overrides,
+                  .restarts_all = options.restarts_all};
+    if (options.file.empty()) return {};
+    TRY(in->wanted.to, read_spec(options.file, options.text));
+    in->wanted.source +=
+        ":" + net::percent_encode(std::filesystem::absolute(options.file).string());
+    boost::replace_all(in->wanted.source, "%2F", "/");
+    if (const auto at = options.text.find(kVersionComment); at != std::string::npos)
+        in->base_version = std::strtoll(&options.text[at + kVersionComment.size()], nullptr, 10);
+    return {};
+}
 
-    base::Status run(const ClusterLock& lock) const {
-        if (begins_upgrade_) TRY_VOID(save_upgrade_snapshot(host_));
-        for (std::size_t i = 0; i < plan_.nodes.size(); ++i) {
-            const NodePlan& one = plan_.nodes[i];
-            TRY_VOID(lock.renew());
-            say("restarting {} ({} of {})", one.node.name, i + 1, plan_.nodes.size());
-            const base::Status done = restart(one, plan_.to, true);
-            if (done) continue;
-            say("{}; rolling back", done.error().message);
-            if (const auto undone = roll_back(i); !undone)
-                return undone.error().with_context(
-                    "the rollback is incomplete, see coxctl doctor and coxctl config diff");
-            return done.error().with_context("all nodes are back on their previous configuration");
+base::Result<PlanInput> read_plan_input(const MasterHost& host, const RolloutOptions& options,
+                                        const Facts& facts) {
+    TRY(const hosts::Keyring keyring, stored_keyring(host));
+    PlanInput in{.is_adopted = keyring.is_adopted};
+    TRY(in.stored, StoredSpec::from(keyring));
+    TRY_VOID(read_wanted(host, options, &in));
+    for (const MemberFacts& member : facts.members) {
+        if (!member.is_up()) {
+            in.absent.push_back(member.name);
+            continue;
         }
-        if (plan_.from == plan_.to) return {};
-        TRY_VOID(change_keyring(host_, [this](hosts::Keyring* keyring) -> base::Status {
-            TRY(const Spec stored, spec_from_lines(keyring->settings));
-            if (stored != plan_.from)
-                return base::Error(base::Code::kAborted, "the specification has changed meanwhile");
-            keyring->settings = spec_lines(plan_.to);
-            return {};
-        }));
-        return {};
+        if (member.status) in.database_bytes = std::max(in.database_bytes, member.status->size);
+        NodeInput& node = in.nodes[member.name];
+        TRY(node.report, ask_node<NodeReport>(host, member.node, "report"));
+        TRY(node.files, ask_node<NodeConfig>(host, member.node, "config-read"));
+    }
+    return in;
+}
+
+class Rollout final : public RollingChange {
+  public:
+    Rollout(const MasterHost& host, const RolloutOptions& options)
+        : RollingChange(host), options_(options) {}
+
+    std::string command() const {
+        return options_.release        ? "coxctl upgrade"
+               : options_.restarts_all ? "coxctl restart --all"
+                                       : "coxctl config apply";
+    }
+
+    // The lock and the record are writes. So while the quota is full, the members first get only
+    // the new quota, on a trial that the rollout then takes over.
+    base::Status make_room() {
+        TRY(const Target store, host_target(host_));
+        constexpr const char* kAlarmCall = "/etcdserverpb.Maintenance/Alarm";
+        pb::AlarmRequest request;
+        request.set_alarm(pb::NOSPACE);
+        const auto raised = call_at<pb::AlarmResponse>(store, kAlarmCall, request);
+        if (!raised || raised->alarms().empty()) return {};  // run() reports a lost quorum
+        TRY_VOID(run(command(), {.force = options_.force, .dry_run = true}));
+        if (agree_on(plan_.from, plan_.record.to, kQuotaKey))
+            return base::invalid_argument(fmt::format(
+                "nothing was changed: the alarm NOSPACE is raised; also raise {}, or follow "
+                "coxctl runbook full-disk",
+                kQuotaKey));
+        survive_hangup();
+        for (const auto& [name, one] : plan_.nodes) {
+            say("restarting {} with the new quota", name);
+            Spec spec = plan_.from, target = one.committed;
+            for (Spec* each : {&spec, &target})
+                copy_setting(plan_.record.to, kQuotaKey, each);
+            TRY(const std::string config, merge_spec(one.before, {one.committed, target}));
+            TRY_VOID(try_config(name, {one.before, config, spec, AppliedSpec::kUnrecorded},
+                                2 * std::ssize(plan_.nodes) * options_.timeout));
+        }
+        request.set_action(pb::AlarmRequest::DEACTIVATE);
+        for (const auto& alarm : raised->alarms()) {
+            request.set_memberid(alarm.memberid());
+            TRY_VOID(retry_for(kMaxCheckTime, [&] {
+                return call_at<pb::AlarmResponse>(store, kAlarmCall, request);
+            }));
+        }
+        return host_.wait_ready(options_.timeout);
     }
 
   private:
-    // No override takes a node to another Kubernetes version, and no rollout lowers one.
-    base::Status check_release(const NodePlan& one) {
-        TRY(const api::Release wanted, release_of(plan_.to));
-        TRY(const json::value report, call_node(host_, one.node, "report"));
-        TRY(const auto running,
-            api::parse_release(string_at(report, std::string("/settings/") + kReleaseKey)));
-        if (running > wanted)
-            return base::invalid_argument(fmt::format(
-                "{0} already runs Kubernetes {1}; finish with coxctl upgrade --kubernetes {1}, or "
-                "correct its config.yaml and run coxctl restart there",
-                one.node.name, running.text()));
-        TRY(const Spec after, parse_spec(one.after, one.node.name));
-        TRY(const api::Release next, release_of(after));
-        if (next != wanted)
-            return base::invalid_argument(
-                fmt::format("{} has Kubernetes {} in its config.yaml; run coxctl config apply "
-                            "--reset-overrides",
-                            one.node.name, next.text()));
-        begins_upgrade_ = begins_upgrade_ && running < wanted;
-        return {};
+    struct Replacement {
+        std::string before;
+        std::string after;
+        Spec spec;
+        std::string rollout;
+    };
+
+    base::Result<std::vector<std::string>> plan(const Facts& facts) override {
+        for (const MemberFacts& member : facts.members)
+            nodes_[member.name] = member.node;
+        TRY(PlanInput in, read_plan_input(host_, options_, facts));
+        if (!options_.resumes) in.wanted.command = command();
+        TRY(plan_, plan_rollout(in));
+        TRY(const std::string text, plan_text(plan_, false));
+        if (!plan_.record.restarts_all) fmt::print("{}", text);
+        (void)std::fflush(stdout);
+        for (const auto& [name, one] : plan_.nodes)
+            if (one.needs_restart) TRY_VOID(check_on(name, one));
+        const Spec &from = plan_.from, &to = plan_.record.to;
+        replaced_ = in.stored.rollout;
+        if (begins_upgrade())
+            TRY_VOID(add_upgrade_hazards(host_, *in.release, options_.timeout, &plan_.hazards));
+        // HAProxy uses the nodes that have its port, and falls back to the usual port if none has.
+        if (!agree_on(from, to, "proxy-protocol-port")) ignored_checks_ = {"backend"};
+        if (agree_on(from, to, "vip")) return plan_.hazards;
+        // The kubeconfigs follow only after the commit.
+        if (from.contains("vip")) ignored_checks_ = {"backend", "endpoint"};
+        const std::string vip = setting_of(to, "vip");
+        const auto has_it = [&](const auto& n) { return n.second.report.setting("vip") == vip; };
+        if (!vip.empty() && std::ranges::none_of(in.nodes, has_it))
+            TRY_VOID(check_vip_is_free(vip));
+        return plan_.hazards;
     }
 
-    base::Status restart(const NodePlan& one, const Spec& spec, bool checks_health) const {
-        TRY(const json::value before, call_node(host_, one.node, "report"));
-        const auto deadline = std::chrono::steady_clock::now() + options_.timeout;
-        TRY_VOID(
-            call_node(host_, one.node, "config-try",
-                      json::object{{"config", one.after},
-                                   {"replaces", one.before},
-                                   {"spec", json::value_from(spec_lines(spec))},
-                                   {"patience", (options_.timeout + kConfirmationTime).count()}}));
-        TRY(const json::value report, retry_for(options_.timeout, [&] {
-                return report_after_restart(host_, one.node, before);
-            }));
-        if (const auto failure = string_at(report, "/trial/failure"); !failure.empty())
-            return base::unavailable(one.node.name + " did not start: " + failure);
-        if (checks_health) TRY_VOID(gate_->wait(deadline));
-        TRY_VOID(call_node(host_, one.node, "config-confirm",
-                           json::object{{"process", report.at("process")}}));
-        return {};
+    base::Status check_on(const std::string& name, const NodePlan& one) const {
+        say("checking the configuration on {}", name);
+        json::object request{{"config", one.after},
+                             {"spec", json::value_from(spec_lines(plan_.record.to))}};
+        if (one.changes_encryption) request["changesEncryption"] = true;
+        TRY(const json::value done,
+            call_node(host_, nodes_.at(name), "config-check", request, options_.timeout));
+        if (!one.changes_encryption || value_at(done, "/checksEncryption") == true) return {};
+        return base::unimplemented(name +
+                                   ": its release cannot roll out encryption-provider-config");
     }
 
-    base::Status roll_back(std::size_t failed) const {
-        // If the node is unreachable, its own timer ends the trial.
-        const ClusterNode& node = plan_.nodes[failed].node;
-        json::value on_trial;
-        TRY_VOID(retry_for(options_.timeout + 2 * kConfirmationTime, [&]() -> base::Status {
-            TRY(const json::value report, call_node(host_, node, "report"));
-            if (value_at(report, "/trial/active") == true) {
-                on_trial = report;
-                TRY_VOID(call_node(host_, node, "config-revert",
-                                   json::object{{"reason", "the node did not become healthy"}}));
-            }
-            TRY_VOID(report_after_restart(host_, node, on_trial));
+    bool begins_upgrade() const {
+        return options_.release && replaced_.id.empty() && plan_.from != plan_.record.to;
+    }
+
+    bool changes(const std::string& name) const override {
+        return plan_.nodes.at(name).needs_restart;
+    }
+
+    base::Status begin() override {
+        if (begins_upgrade()) TRY_VOID(save_upgrade_snapshot(host_));
+        return change_stored([this](StoredSpec* stored) -> base::Status {
+            if (stored->spec != plan_.from ||
+                (stored->rollout != replaced_ && stored->rollout != plan_.record))
+                return base::Error(base::Code::kAborted, "the specification has changed meanwhile");
+            stored->rollout = plan_.record;
             return {};
-        }));
-        // That includes the failed node, if only the response to its confirmation was lost.
-        for (std::size_t i = failed + 1; i-- > 0;) {
-            NodePlan back = plan_.nodes[i];
-            TRY(const json::value now, call_node(host_, back.node, "config-read"));
-            if (back.before == back.after || string_at(now, "/config") != back.after) continue;
-            std::swap(back.before, back.after);
-            say("restarting {} with its previous configuration", back.node.name);
-            TRY_VOID(restart(back, plan_.from, false));
+        });
+    }
+
+    base::Status apply(const std::string& name, const std::string& position) override {
+        say("restarting {} ({})", name, position);
+        const NodePlan& one = plan_.nodes.at(name);
+        const auto deadline = std::chrono::steady_clock::now() + options_.timeout;
+        TRY(const NodeReport report,
+            try_config(name, {one.before, one.after, plan_.record.to, plan_.record.id},
+                       options_.timeout));
+        TRY_VOID(wait_until_healthy(deadline));
+        return confirm(name, report);
+    }
+
+    bool rolls_back(const base::Error& cause) override {
+        say("{}; rolling back", cause.message);
+        return true;
+    }
+
+    base::Status undo(const std::string& name) override {
+        const ClusterNode& node = nodes_.at(name);
+        const auto report = retry_for(kConfirmationTime,
+                                      [&] { return ask_node<NodeReport>(host_, node, "report"); });
+        if (!report) {
+            say("{}; it rolls back by itself when it returns", report.error().message);
+            return {};
         }
+        if (report->trial.active) {
+            TRY_VOID(call_node(host_, node, "config-revert",
+                               json::object{{"reason", "the node did not become healthy"}}));
+            TRY_VOID(retry_for(options_.timeout + kConfirmationTime,
+                               [&] { return report_after_restart(host_, node, report->process); }));
+        }
+        TRY(const auto now, ask_node<NodeConfig>(host_, node, "config-read"));
+        TRY(const std::string back, rolled_back(plan_.nodes.at(name), now));
+        if (back == now.config) return {};
+        say("restarting {} with its previous configuration", name);
+        TRY(const NodeReport started,
+            try_config(name, {now.config, back, plan_.from, plan_.record.id}, options_.timeout));
+        return confirm(name, started);
+    }
+
+    base::Status finish(bool commits) override {
+        return change_stored(
+            [&](StoredSpec* stored) { return stored->finish(plan_.record, plan_.from, commits); });
+    }
+
+    base::Status change_stored(const std::function<base::Status(StoredSpec*)>& change) const {
+        const auto edit = [&](hosts::Keyring* keyring) -> base::Status {
+            TRY(StoredSpec stored, StoredSpec::from(*keyring));
+            const std::string vip = setting_of(stored.spec, "vip");
+            TRY_VOID(change(&stored));
+            stored.write_to(keyring);
+            move_api_name(vip, setting_of(stored.spec, "vip"), &keyring->names);
+            return {};
+        };
+        TRY_VOID(retry_for(kMaxCheckTime, [&] { return change_keyring(host_, edit); }));
         return {};
     }
 
-    const MasterHost& host_;
+    // Returns the report of the restarted node.
+    base::Result<NodeReport> try_config(const std::string& name, const Replacement& change,
+                                        base::Millis patience) const {
+        const ClusterNode& node = nodes_.at(name);
+        TRY(const auto before, ask_node<NodeReport>(host_, node, "report"));
+        TRY_VOID(call_node(host_, node, "config-try",
+                           json::object{{"config", change.after},
+                                        {"replaces", change.before},
+                                        {"spec", json::value_from(spec_lines(change.spec))},
+                                        {"rollout", change.rollout},
+                                        {"patience", (patience + kConfirmationTime).count()}}));
+        // An API server does not become ready while it cannot write.
+        const bool needs_api = change.rollout != AppliedSpec::kUnrecorded;
+        TRY(NodeReport report, retry_for(options_.timeout, [&] {
+                return report_after_restart(host_, node, before.process, needs_api);
+            }));
+        if (report.trial.failure.empty()) return report;
+        return base::unavailable(name + " did not start: " + report.trial.failure);
+    }
+
+    base::Status confirm(const std::string& name, const NodeReport& report) const {
+        TRY_VOID(call_node(host_, nodes_.at(name), "config-confirm",
+                           json::object{{"process", report.process}}));
+        return {};
+    }
+
     const RolloutOptions& options_;
+    std::map<std::string, ClusterNode> nodes_;
     RolloutPlan plan_;
-    bool begins_upgrade_ = options_.release.has_value();  // false if it continues one
-    base::Result<HealthGate> gate_ = base::internal_error("check() opens it");
+    RolloutRecord replaced_;
 };
+
+// Once, because it may be a pipe.
+base::Result<RolloutOptions> with_file_read(RolloutOptions options) {
+    TRY(options.text, options.file.empty() ? std::string() : base::read_file(options.file));
+    return options;
+}
 
 }  // namespace
 
-base::Status roll_out(const MasterHost& host, const RolloutOptions& options) {
-    TRY_VOID(host.check_not_standby());
-    std::unique_ptr<ClusterLock> lock;
-    if (!options.dry_run) {
-        TRY(const auto nodes, list_nodes(host, host.client_url(), base::Millis(5000)));
-        TRY(lock, ClusterLock::acquire(host, nodes,
-                                       options.release        ? "coxctl upgrade"
-                                       : options.restarts_all ? "coxctl restart --all"
-                                                              : "coxctl config apply"));
+base::Status print_spec(const MasterHost& host, bool as_json) {
+    auto keyring = stored_keyring(host);
+    if (!keyring) {
+        say("this is this node's copy: {}", keyring.error().message);
+        TRY(keyring, host.files().open_keyring());
     }
-    const auto plan = plan_rollout(host, options);
-    if (!plan) return plan.error().with_context("nothing was changed");
-    if (!options.restarts_all) TRY_VOID(print_plan(*plan, false));
-    Rollout rollout(host, options, *plan);
-    if (const auto valid = rollout.check(); !valid)
-        return valid.error().with_context("nothing was changed");
+    TRY(const StoredSpec stored, StoredSpec::from(*keyring));
+    if (as_json)
+        fmt::print("{}\n", json_of(stored.spec));
+    else
+        fmt::print("{}{}\n{}", kVersionComment, stored.version, spec_text(stored.spec));
+    return {};
+}
+
+base::Status print_spec_diff(const MasterHost& host, const RolloutOptions& options, bool as_json) {
+    TRY(const RolloutOptions complete, with_file_read(options));
+    const Facts facts = gather_facts(host, {RollingChange::kMaxCheckTime, true});
+    TRY(const PlanInput in, read_plan_input(host, complete, facts));
+    TRY(const RolloutPlan plan, plan_rollout(in));
+    TRY(const std::string text, plan_text(plan, as_json));
+    fmt::print("{}", text);
+    for (const std::string& hazard : plan.hazards)
+        if (!as_json) fmt::print("Needs --force: {}\n", hazard);
+    return {};
+}
+
+base::Status roll_out(const MasterHost& host, const RolloutOptions& options) {
+    TRY(const RolloutOptions complete, with_file_read(options));
+    if (!options.dry_run) TRY_VOID(Rollout(host, complete).make_room());
+    Rollout rollout(host, complete);
+    TRY_VOID(rollout.run(rollout.command(), options));
     if (options.dry_run) return {};
-    survive_hangup();
-    TRY_VOID(rollout.run(*lock));
     say("the rollout is complete");
     print_checkup(host.files().directory(), "after the rollout");
     return {};

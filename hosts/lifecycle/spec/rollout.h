@@ -1,31 +1,26 @@
 #pragma once
-// `coxctl config` and `coxctl restart --all`. Blocking; main thread.
+// `coxctl config`, `coxctl rollout` and `coxctl restart --all`. Blocking; main thread.
 
-#include <string>
-
-#include "hosts/lifecycle/master_host.h"
+#include "hosts/lifecycle/engine/rolling_change.h"
 
 namespace tools {
 
-struct RolloutOptions {
+struct RolloutOptions : RollingOptions {
     std::string file;                     // the new specification; empty: the current one
+    std::string text;                     // of that file; the functions below read it
     std::optional<api::Release> release;  // raises the Kubernetes version, which `file` cannot
     bool resets_overrides = false;
     bool restarts_all = false;  // also the nodes whose configuration does not change
-    bool dry_run = false;
-    base::Millis timeout{120'000};  // for each node to become healthy
+    bool resumes = false;       // takes all of the above from the recorded rollout
 };
 
 // From the datastore. Without a quorum, it says so and prints this node's copy.
 base::Status print_spec(const MasterHost& host, bool as_json);
-
-// Prints what `options` would change, and each node's overrides.
+// Prints what `options` would change, its hazards, and each node's overrides.
 base::Status print_spec_diff(const MasterHost& host, const RolloutOptions& options, bool as_json);
-
-// Has every node check its new config.yaml, and then restarts them one at a time, the leader last.
-// Each must become ready without adding an error to `coxctl doctor`. Otherwise, all return to their
-// previous files. The specification is stored last, so a repeated call continues an interrupted
-// one.
+// Has every node that is up check its new config.yaml, records the rollout, and restarts them one
+// at a time. If one does not become healthy, all return to the committed specification. Otherwise,
+// it commits the new one. It replaces an interrupted rollout.
 base::Status roll_out(const MasterHost& host, const RolloutOptions& options);
 
 }  // namespace tools

@@ -11,8 +11,10 @@
 #include "base/bytes.h"
 #include "base/file.h"
 #include "base/sha256.h"
+#include "hosts/host_files.h"
 #include "hosts/lifecycle/config_lines.h"
 #include "hosts/lifecycle/settings.h"
+#include "hosts/lifecycle/spec/setting_classes.h"
 
 namespace tools {
 
@@ -73,11 +75,16 @@ std::string undefined_file(const Spec& spec) {
     return "";
 }
 
+}  // namespace
+
 bool agree_on(const Spec& a, const Spec& b, const std::string& key) {
     return a.contains(key) == b.contains(key) && (!a.contains(key) || a.at(key) == b.at(key));
 }
 
-}  // namespace
+void copy_setting(const Spec& from, const std::string& key, Spec* to) {
+    to->erase(key);
+    if (from.contains(key)) to->insert(*from.find(key));
+}
 
 base::Result<Spec> parse_spec(std::string_view text, std::string_view source) {
     TRY(const Settings settings, parse_settings(text, source));
@@ -129,8 +136,25 @@ std::string spec_text(const Spec& spec) {
     return settings + files;
 }
 
+base::Result<Spec> read_overrides(const std::string& directory) {
+    const std::string path = directory + "/" + kOverridesFile;
+    const auto text = base::read_file(path);
+    if (!text && text.error().code != base::Code::kNotFound) return text.error();
+    TRY(Spec out, parse_spec(text.value_or(""), path));
+    for (const auto& [key, values] : out)
+        if (is_per_host(key) || key.ends_with("-lifetime") || class_of(key) != SettingClass::kFree)
+            return base::invalid_argument(
+                fmt::format("{}: {} belongs in {}", path, key,
+                            is_per_host(key) ? "config.yaml" : "the cluster specification"));
+    return out;
+}
+
 base::Result<Spec> read_spec(const std::string& path) {
     TRY(const std::string text, base::read_file(path));
+    return read_spec(path, text);
+}
+
+base::Result<Spec> read_spec(const std::string& path, const std::string& text) {
     TRY(Spec spec, parse_spec(text, path));
     // As a failed `coxctl config get >FILE` leaves it.
     if (text.find_first_not_of(" \r\n") == text.npos)
@@ -210,6 +234,9 @@ Spec default_settings(const NodePaths& node) {
 
 Spec resolve_spec(const Spec& spec, const NodePaths& node) {
     Spec out = default_settings(node);
+    if (node.is_adopted)
+        for (const auto& [key, file] : hosts::HostFiles(node.directory).adopted_settings())
+            out[key] = {file};
     const std::string files = files_directory(spec, node.directory);
     for (auto [key, values] : spec) {
         if (key.starts_with(kSpecFiles)) continue;

@@ -31,6 +31,13 @@ std::string spec_text(const Spec& spec);
 // Reads an operator's file. A $FILES/NAME that it uses but does not define comes from the file NAME
 // beside it. InvalidArgument for per-host keys, bad file names, and more than 256 KiB.
 base::Result<Spec> read_spec(const std::string& path);
+base::Result<Spec> read_spec(const std::string& path, const std::string& text);
+
+// In the host directory. Its settings take precedence over config.yaml, and no rollout changes
+// them.
+inline constexpr const char* kOverridesFile = "overrides.yaml";
+// Empty without that file. InvalidArgument for a setting that all nodes must share. Blocking.
+base::Result<Spec> read_overrides(const std::string& directory);
 
 // Whether the setting is a node's identity or address, which a specification cannot hold.
 bool is_per_host(std::string_view key);
@@ -40,6 +47,10 @@ bool may_differ(std::string_view key);
 std::string setting_of(const Spec& spec, const std::string& key);
 // The same for people, with credentials replaced. "unset" if `spec` lacks it.
 std::string show_setting(const Spec& spec, const std::string& key);
+// Whether both have the same values for it, or both lack it.
+bool agree_on(const Spec& a, const Spec& b, const std::string& key);
+// Makes `to` agree with `from` on it.
+void copy_setting(const Spec& from, const std::string& key, Spec* to);
 // The keys that only one has, or whose values differ.
 std::vector<std::string> differing_keys(const Spec& a, const Spec& b);
 
@@ -50,6 +61,7 @@ base::Result<api::Release> release_of(const Spec& spec);
 struct NodePaths {
     std::string directory;  // --host-dir
     std::string state;
+    bool is_adopted = false;  // from kubeadm, with further files in `directory`
 };
 // What coxctl puts into a config.yaml unless the specification has the key.
 Spec default_settings(const NodePaths& node);

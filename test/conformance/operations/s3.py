@@ -8,6 +8,7 @@ import json
 import os
 import pathlib
 import re
+import socket
 import subprocess
 import sys
 import time
@@ -37,6 +38,8 @@ class Proxy(https_server.Json):
             time.sleep(60 * status)
             self.close_connection = True
             return
+        if self.command == "PUT" and "content-md5" not in self.headers:
+            status = 400  # as with Object Lock
         if status is None:
             server = http.client.HTTPConnection("127.0.0.1", S3_PORT)
             server.request(self.command, self.path, body, dict(self.headers))
@@ -139,6 +142,35 @@ def a_running_cluster_restores_from_the_bucket() -> None:
     wait_for_uploads(2)
 
 
+def a_manual_snapshot_is_compressed_and_restores() -> None:
+    url = node.coxctl("snapshot", "save", "s3://backups/manual", "--snapshot-s3-compression=gzip").split()[1]
+    put_empty("backups/manual/cp-20990101T000000Z-r1.db")
+    newest = json.loads(node.coxctl("snapshot", "list", "s3://backups/manual", "--output=json"))["snapshots"][-1]
+    equal((newest["url"], url[-6:]), (url, ".db.gz"))
+    contains(node.coxctl("restore", "--in-place", "--dry-run", url, errors=True), f"revision {newest['revision']}")
+
+
+def a_proxy_gets_the_virtual_host() -> None:
+    with socket.create_server(("127.0.0.1", 0)) as proxy:
+        proxy.settimeout(30)
+        client = Node("client", 13)
+        client.env.update(AWS_ACCESS_KEY_ID=KEY, AWS_SECRET_ACCESS_KEY=SECRET, NO_PROXY="none")
+        client.env["HTTPS_PROXY"] = f"http://127.0.0.1:{proxy.getsockname()[1]}"
+        client.in_background(
+            "snapshot", "list", URL, "--snapshot-s3-endpoint=https://s3.invalid", "--snapshot-s3-addressing=virtual"
+        )
+        with proxy.accept()[0] as connection:
+            contains(connection.recv(1000).decode(), "CONNECT backups.s3.invalid:443 ")
+
+
+def a_key_that_cannot_write_is_reported_before_the_first_snapshot() -> None:
+    faults["PUT .*write-test"] = [403] * 100
+    node.coxctl("restart")
+    node.names(upload="write-test")
+    faults.clear()
+    wait_for_uploads(1)
+
+
 def a_hung_upload_does_not_delay_a_shutdown() -> None:
     faults["PUT"] = [1]
     eventually("the upload hangs", lambda: not faults["PUT"])
@@ -167,6 +199,9 @@ main(
         a_failed_upload_alerts_and_is_retried,
         a_multipart_upload_survives_faults_or_is_aborted,
         a_running_cluster_restores_from_the_bucket,
+        a_manual_snapshot_is_compressed_and_restores,
+        a_proxy_gets_the_virtual_host,
+        a_key_that_cannot_write_is_reported_before_the_first_snapshot,
         a_hung_upload_does_not_delay_a_shutdown,
         an_empty_host_restores_with_credentials_from_the_environment,
     ]

@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """The VIP's service, and the agent's operations inside the server's sandbox, with systemd as PID 1."""
 
+import json
 import pathlib
 import shutil
 import sys
@@ -22,7 +23,11 @@ def apply(spec: str) -> tuple[int, str]:
 
 
 def is_healthy() -> None:
-    eventually("doctor finds nothing", lambda: machine.run("coxctl doctor --bundle /root/bundle.tgz"), pause=1)
+    def faults() -> set[str]:
+        report = json.loads(machine.run("coxctl doctor -o json --bundle /root/bundle.tgz || true"))
+        return {finding["problem"] for finding in report["findings"] if finding["check"] != "redundancy"}
+
+    eventually("doctor finds no fault", lambda: equal(faults(), set()) is None, pause=1)
 
 
 def init_enables_both_services() -> None:
@@ -45,12 +50,22 @@ def the_load_balancer_is_sandboxed() -> None:
 def a_specification_applies_unless_the_sandbox_forbids_it() -> None:
     contains(apply("snapshot-dir: /srv/snapshots")[1], "the service cannot write to /srv")
     contains(apply(AUDIT + "audit-log-path: /srv/audit.log")[1], "Read-only file system")
-    contains(apply(AUDIT + "listen-metrics-urls: http://10.0.0.1:2379")[1], "all nodes are back")
+    contains(apply(AUDIT + "listen-metrics-urls: http://10.0.0.1:2379")[1], "was rolled back")
     serious = machine.run("journalctl -u coxswain -p warning -o cat")
     equal(("cannot bind" in serious, "starting coxswain" in serious), (True, False), serious)
     is_healthy()
     contains(apply(AUDIT + "audit-log-path: /var/log/audit.log")[1], "the rollout is complete")
     machine.run("test -s /var/log/audit.log")
+
+
+def doctor_names_a_disabled_unit_and_config_yaml_cannot_widen_the_sandbox() -> None:
+    contains(machine.run("systemctl disable coxswain; coxctl doctor", check=False)[1], "would not start after a reboot")
+    machine.run("echo 'snapshot-dir: /usr/local/snapshots' >/etc/coxswain/overrides.yaml")
+    contains(machine.run("coxctl restart", check=False)[1], "ReadWritePaths=/usr/local/snapshots")
+    edit = "/etc/systemd/system/coxswain.service.d/override.conf"
+    machine.run(f"cat >{edit}; coxctl restart", stdin="[Service]\nReadWritePaths=/usr/local/snapshots\n")
+    machine.run(f"rm {edit} /etc/coxswain/overrides.yaml; coxctl restart && coxctl start")
+    is_healthy()
 
 
 def a_restore_in_place() -> None:
@@ -100,6 +115,7 @@ main(
         init_enables_both_services,
         the_load_balancer_is_sandboxed,
         a_specification_applies_unless_the_sandbox_forbids_it,
+        doctor_names_a_disabled_unit_and_config_yaml_cannot_widen_the_sandbox,
         a_restore_in_place,
         the_vip_fails_over_between_sandboxes,
         leave_removes_everything,

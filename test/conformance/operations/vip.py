@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """coxctl init --vip on hosts made of namespaces: the backends follow every change of the membership."""
 
+import json
 import pathlib
 import re
 import shutil
@@ -28,18 +29,33 @@ def read_through_vip() -> str:
     return kubectl("get", "--raw=/api/v1/namespaces/kept", "--request-timeout=1s", config=str(KUBECONFIG))
 
 
+def is_healthy(node: Master, voters: int) -> None:
+    def check() -> bool:
+        findings = json.loads(node.coxctl("doctor", "-o", "json", check=False)[1])["findings"]
+        equal([f["check"] for f in findings], ["redundancy"] * (voters == 2), findings)
+        return True
+
+    eventually("doctor finds no fault", check, pause=0.5)
+
+
 def served_by(*members: Master) -> None:
     def backends(node: Master) -> set[str]:
         return set(re.findall(r"^ +server (\w+) \S+:", (node.dir / "state/vip/haproxy/config").read_text(), re.M))
 
     eventually("all have the backends", lambda: all(backends(m) == {n.name for n in members} for m in members))
     eventually("one node has the VIP", lambda: sum(node.has_address() for node in nodes) == 1)
-    eventually("doctor finds nothing", lambda: members[0].coxctl("doctor"), pause=0.5)
+    is_healthy(members[0], len(members))
     eventually("the first kubeconfig works", read_through_vip, 10)
 
 
 def bad_addresses_change_nothing() -> None:
-    for vip, reason in ("10.77.0.9/24", "prefix length"), ("192.0.2.1", "subnets"), (a.address, "one other IP"):
+    for vip, reason in (
+        ("10.77.0.9/24", "prefix length"),
+        ("192.0.2.1", "subnets"),
+        ("10.77.0.255", "subnets"),
+        (a.address, "one other IP"),
+        (b.address, "already uses it"),
+    ):
         code, output = a.coxctl("init", "--vip", vip, check=False)
         equal((code, reason in output, a.dir.exists()), (1, True, False), output)
 
@@ -67,6 +83,16 @@ def the_holder_loses_power() -> None:
     served_by(a, b, c)
 
 
+def a_node_without_its_peers_gives_the_vip_up() -> None:
+    holder = next(node for node in nodes if node.has_address())
+    hosts.cut([holder], nodes)
+    hosts.cut(nodes, [holder])
+    eventually("it has given it up", lambda: not holder.has_address())
+    eventually("another node serves the VIP", read_through_vip, 10)
+    hosts.mend()
+    served_by(a, b, c)
+
+
 def killed_processes_return_or_are_named() -> None:
     for name in "haproxy", "keepalived":
         holder = next(node for node in nodes if node.has_address())
@@ -80,6 +106,15 @@ def killed_processes_return_or_are_named() -> None:
     served_by(a, b, c)
 
 
+def the_service_follows_an_upgrade() -> None:
+    holder = next(node for node in nodes if node.has_address())
+    pathlib.Path(shutil.copy(COXCTL, PROGRAMS / "new")).rename(PROGRAMS / "coxctl")
+    program = f"readlink /proc/$(cat {holder.dir}/state/vip/pid)/exe"
+    eventually("it runs the new program", lambda: holder.run("sh", "-c", program).endswith("coxctl\n"))
+    served_by(a, b, c)
+    equal(holder.has_address(), True)
+
+
 def a_lost_reload_is_repeated() -> None:
     holder = next(node for node in nodes if node.has_address())
     files = holder.dir / "state/vip"
@@ -87,7 +122,10 @@ def a_lost_reload_is_repeated() -> None:
     config = (files / "haproxy/config").read_text()
     (files / "haproxy/config").write_text(re.sub(".*(server m3|/digest).*\n", "", config))
     holder.run("sh", "-c", f"kill -USR2 $(cat {files}/haproxy/pid)")
-    eventually("HAProxy lacks m3", lambda: "no connections to m3" in a.coxctl("doctor", check=False)[1])
+    eventually(
+        "HAProxy lacks m3",
+        lambda: contains(a.coxctl("doctor", "--timeout=20s", check=False)[1], "no connections to m3") is None,
+    )
     (files / "haproxy/config").write_text(config)
     holder.start_again()
     served_by(a, b, c)
@@ -148,9 +186,10 @@ def an_ipv6_vip() -> None:
     for i, node in enumerate((a, b), 1):
         node.coxctl("leave", "--force")
         node.run("ip", "address", "add", f"fd77::{i}/64", "dev", "eth0", "nodad")
+    contains(a.coxctl("init", "--address=fd77::1", "--vip=fd77::2", check=False)[1], "already uses it")
     a.coxctl("init", "--address=fd77::1", "--vip=fd77::9", "--set=service-cluster-ip-range: fd78::/112")
     b.coxctl(*a.coxctl("token", "create").split()[1:])
-    eventually("doctor finds nothing", lambda: b.coxctl("doctor"), pause=0.5)
+    is_healthy(b, 2)
     contains((b.dir / "admin.kubeconfig").read_text(), "[fd77::9]:6443")
     stats = "import socket as s; c = s.socket(s.AF_UNIX); c.connect('/run/coxswain-haproxy.sock')"
     stats += r"; c.send(b'show stat\n'); print(c.makefile().read())"
@@ -176,7 +215,9 @@ main(
         bad_addresses_change_nothing,
         init_and_join,
         the_holder_loses_power,
+        a_node_without_its_peers_gives_the_vip_up,
         killed_processes_return_or_are_named,
+        the_service_follows_an_upgrade,
         a_lost_reload_is_repeated,
         doctor_names_a_partition_and_a_full_disk,
         a_rolling_restart_and_a_restore_in_place,

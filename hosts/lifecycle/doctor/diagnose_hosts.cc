@@ -1,0 +1,196 @@
+#include <algorithm>
+#include <cmath>
+#include <set>
+
+#include "hosts/lifecycle/doctor/checks.h"
+#include "hosts/lifecycle/shell.h"
+
+namespace tools {
+
+namespace {
+
+constexpr double kMiB = 1 << 20, kDay = 86'400;
+constexpr double kMaxClockOffsetSeconds = 2;
+
+struct HostChecks : Checks {
+    void run() {
+        for (const MemberFacts& m : facts.members)
+            if (m.metrics) check_member(m);
+        check_vip_holder();
+        if (has(facts.rollout, "the specification") && !facts.rollout->empty())
+            add(kWarning, "rollout", "", *facts.rollout + " is still running, or was interrupted",
+                "Run coxctl rollout resume. To abandon it instead, run coxctl rollout undo.");
+        else
+            check_settings();
+    }
+
+    void check_member(const MemberFacts& m) {
+        const std::string& name = m.name;
+        check_metrics(name, *m.metrics);
+        if (m.report.failed(base::Code::kPermissionDenied))
+            add(kError, "keys", name, name + " has another cluster.key than this node",
+                "Copy cluster.key from a healthy node, and run coxctl restart.");
+        else if (m.report.failed(base::Code::kUnimplemented))
+            add(kWarning, "unchecked", name,
+                name + " runs a release that cannot report on its host",
+                "Upgrade it with coxctl upgrade.");
+        else if (has(m.report, "the host of " + name))
+            check_report(name, *m.report);
+        if (m.config_check.failed(base::Code::kFailedPrecondition))
+            add(kError, "config", name, "A restart would fail on " + m.config_check.error(),
+                "Correct that, and run coxctl restart on " + name + ".");
+        else
+            has_scan(m.config_check, "the configuration and the encryption keys of " + name);
+        // Earlier releases report the status only with the scan.
+        if (has_scan(m.snapshot, "the newest snapshot of " + name))
+            check_backup(name, *m.snapshot);
+        else if (!m.backup.failed(base::Code::kUnimplemented) &&
+                 has(m.backup, "the snapshots of " + name))
+            check_backup(name, *m.backup);
+    }
+
+    void check_vip_holder() {
+        std::vector<std::string> holders;
+        for (const MemberFacts& m : facts.members)
+            if (m.report && m.report->holds_vip) holders.push_back(m.name);
+        if (holders.size() > 1)
+            add(kError, "vrrp", "",
+                fmt::format("{} hold the VIP at the same time", fmt::join(holders, ", ")),
+                "Allow VRRP (IP protocol 112) between the control-plane nodes. A network without "
+                "multicast needs a separate load balancer.");
+    }
+
+    void check_metrics(const std::string& name, const std::string& metrics) {
+        if (metrics.find("\ncoxswain_memory_stored_pressure 1\n") != metrics.npos)
+            add(kWarning, "memory", name, "The stored objects approach the memory limit of " + name,
+                "Delete objects, or raise memory-limit with coxctl config apply.");
+        constexpr std::string_view kReload = "\ncoxswain_config_last_reload_successful{flag=\"";
+        for (auto at = metrics.find(kReload); at != metrics.npos; at = metrics.find(kReload, at)) {
+            at += kReload.size();
+            const std::string rest = metrics.substr(at, metrics.find('\n', at) - at);
+            if (rest.ends_with(" 0"))
+                add(kWarning, "reload", name,
+                    fmt::format("{} has rejected a change to the file of {}", name,
+                                rest.substr(0, rest.find('"'))),
+                    read_log(name, "reload"));
+        }
+    }
+
+    void check_report(const std::string& name, const NodeReport& report) {
+        if (const double offset = report.clock_offset; std::abs(offset) > kMaxClockOffsetSeconds)
+            add(std::abs(offset) > 60, "clock", name,
+                fmt::format("The clock of {} is {:.0f} s {} this host's", name, std::abs(offset),
+                            offset > 0 ? "ahead of" : "behind"),
+                "Run timedatectl set-ntp true on both.");
+        const double free = report.disk.free;
+        if (free < std::clamp(report.disk.total / 10, 256 * kMiB, 2048 * kMiB))
+            add(free < 128 * kMiB, "disk", name,
+                fmt::format("{} has only {:.0f} MiB free in {}", name, free / kMiB,
+                            report.disk.path),
+                "Free some space, or follow coxctl runbook full-disk.");
+        if (report.disk.lacks_inodes)
+            add(kError, "disk", name, name + " has almost no free inodes in " + report.disk.path,
+                "Delete other files on that file system; du --inodes finds them.");
+        if (report.disk.lacks_data)
+            add(kError, "data", name,
+                fmt::format("{} was deleted while {} runs", report.disk.path, name),
+                facts.members.size() > 2
+                    ? "Run coxctl restart on " + name + ". It then copies the data from the others."
+                    : "Do not stop it. Run coxctl snapshot save FILE, and restore that snapshot.");
+        if (!report.starts_at_boot)
+            add(kWarning, "boot", name,
+                name + " would not start after a reboot, because a unit is disabled",
+                "Run coxctl start on " + name + ".");
+        for (const auto& certificate : report.certificates)
+            check_certificate(name, certificate, report.time);
+        if (!report.edited.empty())
+            add(kWarning, "edited", name,
+                fmt::format("The configuration on {} has changes that are not in effect: {}", name,
+                            fmt::join(report.edited, ", ")),
+                "Run coxctl restart on " + name + ".");
+        if (report.trial.active)
+            add(kWarning, "trial", name,
+                name + " will return to its previous configuration unless coxctl confirms this one",
+                "If coxctl config apply or coxctl upgrade was interrupted, run it again.");
+        if (!report.restore.staged.empty())
+            add(kWarning, "restore", name,
+                name + " has prepared a restore, but has not carried it out",
+                "Run coxctl restore --in-place again. If no member has restored, you can instead "
+                "delete " +
+                    report.disk.path + "/restore.staged.");
+        if (!report.vip.empty())
+            add(kWarning, "vip", name, name + " cannot serve the VIP: " + report.vip,
+                "Run coxctl start on " + name + ".");
+    }
+
+    void check_certificate(const std::string& name, const CertificateReport& certificate,
+                           double now) {
+        const std::string file = certificate.file + " on " + name;
+        if (!certificate.error.empty())
+            return add(kWarning, "unchecked", file,
+                       "Cannot check " + file + ": " + certificate.error, "Replace that file.");
+        const double left = double(certificate.expires) - now;
+        const auto lifetime = double(certificate.expires - certificate.issued);
+        const bool is_managed = certificate.managed;
+        // The server renews its own after half their lifetime.
+        if (left > (is_managed ? std::clamp(lifetime / 4, 0.0, 30 * kDay) : 30 * kDay)) return;
+        add(left <= 0, "certificate", name,
+            left <= 0 ? file + " has expired"
+                      : fmt::format("{} expires in {:.0f} hours", file, left / 3600),
+            is_managed ? fmt::format("Run coxctl certs renew{} on {}.",
+                                     certificate.ca ? " --authority" : "", name)
+                       : "Replace that file.");
+    }
+
+    void check_backup(const std::string& name, const BackupReport& backup) {
+        if (!backup.scheduled)
+            return add(kWarning, "backup", name, name + " takes no snapshots",
+                       "Set snapshot-schedule with coxctl config apply.");
+        if (backup.overdue)
+            add(kWarning, "backup", name,
+                fmt::format("{} has saved no snapshot for {:.1f} hours", name,
+                            double(backup.age) / 3600),
+                read_log(name, "snapshot"));
+        if (const auto& damage = backup.damage; !damage.empty())
+            add(kWarning, "backup", name,
+                fmt::format("The newest snapshot of {} would not restore: {}", name, damage),
+                fmt::format("Run coxctl snapshot save {} on {}.", shell_word(backup.next), name));
+        if (const auto& error = backup.upload_error; !error.empty())
+            add(kError, "upload", name, name + " cannot upload snapshots: " + error,
+                "Correct the bucket or the snapshot-s3 settings, and test them with coxctl "
+                "snapshot save s3://BUCKET/PREFIX.");
+    }
+
+    void check_settings() {
+        std::set<std::string> keys;
+        for (const MemberFacts& m : facts.members)
+            if (m.report)
+                for (const auto& [key, value] : m.report->settings)
+                    keys.insert(key);
+        for (const auto& key : keys) {
+            Groups values;
+            for (const MemberFacts& m : facts.members)
+                if (m.report && m.is_up() && m.report->behind.empty() &&
+                    std::ranges::count(m.report->overrides, key) == 0)
+                    values[m.report->settings.contains(key) ? m.report->setting(key) : "unset"]
+                        .push_back(m.name);
+            if (values.size() <= 1) continue;
+            std::string cure =
+                "Run coxctl config apply --reset-overrides. To keep a manual edit instead, move it "
+                "to overrides.yaml.";
+            if (is_per_host(key)) cure = "Edit config.yaml, and run coxctl restart.";
+            if (values.begin()->first.starts_with("a file") && !values.contains("unset"))
+                cure = "Copy the right file to all nodes, and run coxctl restart --all.";
+            add(kWarning, "settings", key,
+                fmt::format("The setting {} differs: {}", key, groups_text(values)), cure);
+        }
+    }
+};
+
+}  // namespace
+
+void diagnose_hosts(const Checks& checks) {
+    HostChecks{checks}.run();
+}
+
+}  // namespace tools

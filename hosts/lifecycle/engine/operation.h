@@ -1,0 +1,54 @@
+#pragma once
+// The course of an operation that changes the members one at a time: its preconditions, its order
+// and its rollback. Pure: an Operation performs the effects.
+
+#include <string>
+#include <vector>
+
+#include "base/result.h"
+
+namespace tools {
+
+struct MemberState {
+    std::string name;
+    bool votes = true;
+    bool is_up = true;  // it responds, is in contact with the leader, and has its data
+    bool is_leader = false;
+    bool is_ready = true;  // its API server
+    bool is_on_trial = false;
+    std::vector<std::string> unreachable;  // the members whose peer port it cannot reach
+};
+
+// Whether the others can elect a leader while `name` is stopped, or after it was removed.
+bool has_quorum_without(const std::vector<MemberState>& members, const std::string& name,
+                        bool is_removed = false);
+// Why a fault makes it harmful to stop `name`, and the safe way; or "". A healthy cluster of one or
+// two has no safe way, and so no hazard.
+std::string stop_hazard(const std::vector<MemberState>& members, const std::string& name);
+// FailedPrecondition, which lists them, if there are hazards and `force` is not set.
+base::Status refuse_hazards(const std::vector<std::string>& hazards, bool force);
+
+class Operation {
+  public:
+    virtual ~Operation() = default;
+
+    virtual bool changes(const std::string& member) const = 0;
+    // Stores what another node needs to resume or undo it.
+    virtual base::Status begin() = 0;
+    // Returns once the cluster is healthy with that member changed. `position` is such as "1 of 3".
+    virtual base::Status apply(const std::string& member, const std::string& position) = 0;
+    // Returns whether to roll back after that failure.
+    virtual bool rolls_back(const base::Error& cause) = 0;
+    // Does nothing to a member that is as before. An error ends the rollback.
+    virtual base::Status undo(const std::string& member) = 0;
+    virtual base::Status finish(bool commits) = 0;
+    // Fails if another command has taken over.
+    virtual base::Status renew_lock() = 0;
+};
+
+// The members that are up and that `operation` changes, in the order in which it does.
+std::vector<std::string> steps_of(const Operation& operation, std::vector<MemberState> members);
+// The error says in which state it has left the cluster.
+base::Status run_operation(Operation& operation, const std::vector<MemberState>& members);
+
+}  // namespace tools

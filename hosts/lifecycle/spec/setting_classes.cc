@@ -1,0 +1,88 @@
+#include "hosts/lifecycle/spec/setting_classes.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <boost/algorithm/string/trim.hpp>
+
+#include "api/address_range.h"
+#include "hosts/upstream_flags/table.h"
+
+namespace tools {
+
+namespace {
+
+struct SettingRule {
+    const char* key;
+    SettingClass kind;
+    const char* harm;           // null: spec/plan.cc has a check of its own
+    const char* fallback = "";  // the server's default
+};
+
+constexpr SettingRule kSettingRules[] = {
+    {"vip", SettingClass::kStaged,
+     "cuts off the clients that use it. Start from the output of coxctl config get, which has it"},
+    {"service-account-issuer", SettingClass::kStaged,
+     "invalidates the pods' tokens. Keep it in the list until they have been renewed"},
+    {"api-audiences", SettingClass::kStaged,
+     "invalidates the pods' tokens. Keep it in the list until they have been renewed"},
+    {"service-account-key-file", SettingClass::kStaged,
+     "invalidates the tokens of that key. Keep it in the list until they have been renewed"},
+    {"service-account-signing-key-file", SettingClass::kStaged,
+     "invalidates its tokens, unless service-account-key-file lists it. Add it there first",
+     "sa.key"},
+    {"client-ca-file", SettingClass::kStaged,
+     "locks out the clients of that CA. Replace their certificates first"},
+    {"cluster-cidr", SettingClass::kStaged,
+     "leaves the Nodes with pod CIDRs outside of the cluster's. Replace those Nodes first"},
+    {"encryption-provider-config", SettingClass::kStaged, nullptr},
+    {"service-cluster-ip-range", SettingClass::kFixed,
+     "moves no Service, and new ones still get that CIDR. Create a ServiceCIDR instead",
+     api::kDefaultServiceRange},
+
+    {kReleaseKey, SettingClass::kFixed, nullptr},
+};
+
+std::vector<std::string> values_in_effect(Spec spec, const SettingRule& rule) {
+    spec.merge(default_settings({}));
+    spec.try_emplace("api-audiences", spec.at("service-account-issuer"));
+    spec.try_emplace(rule.key, 1, rule.fallback);
+    std::vector<std::string> out;
+    const std::string text = setting_of(spec, rule.key);
+    for (const auto& value : hosts::upstream_flags::split_fields(text, ','))
+        if (!value.empty()) out.push_back(boost::trim_copy(std::string(value)));
+    if (rule.kind == SettingClass::kFixed) out.resize(1);
+    return out;
+}
+
+}  // namespace
+
+SettingClass class_of(std::string_view key) {
+    for (const SettingRule& rule : kSettingRules)
+        if (key == rule.key) return rule.kind;
+    return SettingClass::kFree;
+}
+
+bool exceeds_quota(const Spec& spec, double database_bytes) {
+    const double quota = std::strtod(setting_of(spec, kQuotaKey).c_str(), nullptr);
+    return quota > 0 && quota <= database_bytes;
+}
+
+std::vector<std::string> setting_hazards(const Spec& from, const Spec& to, double database_bytes) {
+    std::vector<std::string> out;
+    for (const SettingRule& rule : kSettingRules) {
+        if (rule.harm == nullptr || agree_on(from, to, rule.key)) continue;
+        const auto kept = values_in_effect(to, rule);
+        for (const auto& value : values_in_effect(from, rule))
+            if (std::ranges::count(kept, value) == 0)
+                out.push_back(fmt::format("{}: removing {} {}.", rule.key, value, rule.harm));
+    }
+    if (!agree_on(from, to, kQuotaKey) && exceeds_quota(to, database_bytes))
+        out.push_back(fmt::format(
+            "{}: the database already has {:.0f} bytes, so all writes would fail. Delete objects "
+            "and run coxctl defrag first.",
+            kQuotaKey, database_bytes));
+    return out;
+}
+
+}  // namespace tools

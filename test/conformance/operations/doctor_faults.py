@@ -1,0 +1,143 @@
+#!/usr/bin/env python3
+"""Faults of hosts and of their network. coxctl doctor must name each, and its cures must end it."""
+
+import json
+import pathlib
+import shutil
+import sys
+
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "integration"))
+from harness import contains, equal, eventually, main, run
+from host_lab import SHARED, VIP, LabHost, cure_all, isolate, nodes, start
+
+isolate()
+a, b, c = nodes
+
+
+def names(text: str, here: LabHost = a) -> None:
+    def check() -> bool:
+        report = str(here.diagnosis())
+        contains(report, text)
+        equal("coxctl recover" in report, False, report)
+        return True
+
+    eventually("doctor names the fault", check, 60, 1)
+
+
+def cures(text: str, here: LabHost = a) -> None:
+    names(text, here)
+    cure_all(here)
+
+
+def blocked_ports_of_one_node() -> None:
+    start()
+    for port in 2379, 2380, 6446:
+        b.block(port)
+        cures(f"Allow TCP to {b.address}:{port}")
+
+
+def a_blocked_vip_seen_from_its_holder() -> None:
+    holder = next(node for node in nodes if node.has_address())
+    holder.block(6443, VIP.split(":")[0])
+    cures(f"The VIP {VIP} is unreachable", holder)
+
+
+def followers_that_cannot_reach_each_other() -> None:
+    a.coxctl("move-leader", a.name)
+    b.block(2380, source=c.address)
+    c.block(2380, source=b.address)
+    contains(a.shell("script -qec 'coxctl stop' /dev/null")[1], "add --force")
+    cures("m2 is unreachable")
+
+
+def all_peer_ports_blocked() -> None:
+    for node in nodes:
+        node.block(2380)
+    cures("Enough members are running")
+
+
+def dropped_vrrp_and_dropped_large_packets() -> None:
+    for node in nodes:
+        node.drop("VRRP", "ip protocol 112")
+    cures("hold the VIP at the same time")
+    b.drop("large packets", "ip length > 600")
+    cures("MTU")
+
+
+def a_deleted_binding_and_deleted_data() -> None:
+    a.kubectl("delete", "clusterrolebinding", "coxswain:cluster-admins")
+    cures("has no permissions")
+    shutil.rmtree(b.dir / "state/data")
+    cures("was deleted while m2 runs")
+
+
+def no_free_inodes() -> None:
+    run("mount", "-o", f"remount,nr_inodes={len(list(b.disk.rglob('*'))) + 60}", b.disk)
+    names("no free inodes")
+    run("mount", "-o", "remount,nr_inodes=100000", b.disk)
+
+
+def a_stranger_with_the_lease_and_a_node_that_is_not_ready() -> None:
+    lease = "-n=kube-system", "lease/kube-scheduler"
+    held = {"metadata": {"annotations": None}, "spec": {"holderIdentity": "other", "leaseDurationSeconds": 3600}}
+    a.kubectl("patch", *lease, "-p", json.dumps(held))
+    names("which is not a member")
+    a.kubectl("delete", *lease)
+    node = {"metadata": {"name": "w"}, "status": {"conditions": [{"type": "Ready", "status": "False"}]}}
+    a.kubectl("create", "--raw=/api/v1/nodes", "-f-", stdin=json.dumps(node))
+    names("1 of 1 Nodes are not ready")
+    a.kubectl("delete", "node", "w")
+    cure_all(a)
+
+
+def a_disk_from_before_a_restore() -> None:
+    c.take_image()
+    a.coxctl("snapshot", "save", SHARED / "a.db")
+    a.coxctl("restore", "--in-place", SHARED / "a.db")
+    c.revert_to_image()
+    cure_all(a)
+
+
+def a_changed_address_and_a_changed_vip() -> None:
+    c.shell("coxctl stop; ip address flush eth0; ip address add 10.77.0.23/24 dev eth0")
+    names("coxctl start --address NEW here", c)
+    c.coxctl("start", "--address=10.77.0.23")
+    cure_all(a)
+    a.coxctl("token", "create", "--node")
+    (SHARED / "spec").write_text(a.coxctl("config", "get").replace("10.77.0.9", "10.77.0.8"))
+    contains(a.shell(f"coxctl config apply {SHARED}/spec")[1], "cuts off the clients")
+    a.coxctl("config", "apply", "--force", SHARED / "spec", timeout=300)
+    eventually("all follow", lambda: "10.77.0.9" not in b.kubectl("get", "configmaps", "-A", "-o=yaml"), 60, 1)
+    cure_all(a)
+
+
+def a_recovery_on_a_dedicated_disk() -> None:
+    for node in nodes:
+        node.coxctl("leave", "--force")
+    data = a.dir / "state/data"
+    a.shell(f"mkdir -p {data}; mount -t tmpfs data {data}; mkdir {data}/lost+found; touch {a.dir}/encryption.yaml")
+    a.begin("init")
+    b.join(a)
+    b.power_off()
+    eventually("the last resort", lambda: "coxctl recover" in str(a.diagnosis()))
+    a.coxctl("recover")
+    cure_all(a)
+    a.coxctl("leave", "--force")
+    equal(a.run("ls", data), "lost+found\n")
+
+
+main(
+    [
+        blocked_ports_of_one_node,
+        a_blocked_vip_seen_from_its_holder,
+        followers_that_cannot_reach_each_other,
+        all_peer_ports_blocked,
+        dropped_vrrp_and_dropped_large_packets,
+        a_deleted_binding_and_deleted_data,
+        no_free_inodes,
+        a_stranger_with_the_lease_and_a_node_that_is_not_ready,
+        a_disk_from_before_a_restore,
+        a_changed_address_and_a_changed_vip,
+        a_recovery_on_a_dedicated_disk,
+    ]
+)

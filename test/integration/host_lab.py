@@ -1,0 +1,159 @@
+"""Three control-plane nodes with a VIP in namespaces, their faults, and an operator who does what doctor says."""
+
+import json
+import pathlib
+import re
+import shutil
+import subprocess
+import sys
+import time
+from typing import Any
+
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "chaos"))
+import hosts
+from cluster import FLOATING, PROGRAMS, Master
+from harness import COXCTL, COXSWAIN, KUBECTL, Failure, Skip, kubectl, run
+
+VIP = f"{FLOATING}:6443"
+SHARED = hosts.DISKS
+
+
+class LabHost(Master):
+    def __init__(self, number: int) -> None:
+        super().__init__(f"m{number}", 10 + number)
+        self.dropped: dict[str, str] = {}  # firewall rules, by what a cure must allow
+        self.env = {
+            "COXSWAIN_HOST_DIR": str(self.dir),
+            "HOME": str(self.disk),
+            "PATH": f"{PROGRAMS}:/usr/bin:/usr/sbin",
+        }
+
+    def is_on(self) -> bool:
+        return self.holder.poll() is None
+
+    def boot(self) -> None:
+        if not self.is_on():
+            for file in self.dir.glob("state/**/pid"):
+                file.unlink()
+            self.power_on()
+
+    def shell(self, line: str) -> tuple[int, str]:
+        return self.run("sh", "-c", line, env=self.env, check=False, timeout=400)
+
+    def killed_after(self, lines: int, command: str) -> None:
+        """Runs the command until it has printed so many lines."""
+        pipes: dict[str, Any] = {"stdout": subprocess.PIPE, "stderr": subprocess.STDOUT, "text": True}
+        with self.start("sh", "-c", "echo $$; exec " + command, env=self.env, **pipes) as process:
+            pid = process.stdout.readline()
+            if all(process.stdout.readline() for _ in range(lines)):
+                self.shell("kill -KILL " + pid)
+
+    def kubectl(self, *args: object, **how: Any) -> Any:
+        return kubectl("--request-timeout=5s", *args, config=str(self.dir / "admin.kubeconfig"), **how)
+
+    def drop(self, what: str, rule: str | None) -> None:
+        """Adds an inbound firewall rule, or removes it."""
+        self.dropped = {name: text for name, text in (self.dropped | {what: rule}).items() if text}
+        rules = "".join(f"iifname eth0 {text} drop;" for text in self.dropped.values())
+        self.run(
+            "nft", f"flush ruleset; add table ip t; add chain ip t c {{ type filter hook input priority 0; {rules} }}"
+        )
+
+    def block(self, port: int, address: str = "", source: str = "0.0.0.0/0") -> None:
+        address = address or self.address
+        self.drop(f"TCP to {address}:{port}", f"ip saddr {source} ip daddr {address} tcp dport {port}")
+
+    def isolate(self) -> None:
+        hosts.cut([self], nodes)
+        hosts.cut(nodes, [self])
+
+    def fill_disk(self) -> None:
+        run("fallocate", "-l", shutil.disk_usage(self.disk).free - (1 << 20), self.disk / "filler")
+
+    def take_image(self) -> None:
+        """Of all its files, as a snapshot of a virtual machine has them."""
+        shutil.rmtree(SHARED / f"{self.name}.image", ignore_errors=True)
+        self.send("STOP", "coxswain")
+        run("cp", "-a", "--sparse=always", self.dir, SHARED / f"{self.name}.image")
+        self.send("CONT", "coxswain")
+
+    def revert_to_image(self) -> None:
+        self.power_off()
+        time.sleep(0.5)
+        shutil.rmtree(self.dir)
+        run("cp", "-a", SHARED / f"{self.name}.image", self.dir)
+
+    def join(self, other: "LabHost", *flags: str) -> None:
+        self.begin(*other.coxctl("token", "create", *flags).split()[1:])
+
+    def diagnosis(self) -> dict[str, Any]:
+        return json.loads(self.coxctl("doctor", "-o", "json", "--timeout=10s", check=False)[1])
+
+
+nodes: list[LabHost] = []
+
+
+def isolate() -> None:
+    """Restarts the program in its own namespaces, and creates the hosts."""
+    try:
+        hosts.isolate()
+    except Skip as reason:
+        print(f"1..0 # SKIP {reason}")
+        sys.exit()
+    PROGRAMS.mkdir()
+    for program in COXCTL, COXSWAIN:
+        shutil.copy(program, PROGRAMS)
+    (PROGRAMS / "kubectl").symlink_to(KUBECTL)
+    nodes.extend(LabHost(number) for number in (1, 2, 3))
+
+
+def start(*init_flags: object) -> None:
+    """Replaces any earlier cluster."""
+    hosts.mend()
+    for node in nodes:
+        if node.dir.exists():
+            if node.is_on():
+                node.power_off()
+            node.boot()
+            node.dropped.clear()
+            run("find", node.disk, "-mindepth", 1, "-delete")
+    nodes[0].begin("init", "--vip", FLOATING, "--set=shutdown-delay-duration: 0s", *init_flags)
+    for node in nodes[1:]:
+        node.join(nodes[0])
+
+
+def follow(finding: dict[str, str], here: LabHost) -> bool:
+    """Does what the cure says. Returns whether it has an instruction that a program can follow."""
+    cure, named = finding["cure"], hosts.Host.all
+    if match := re.search(r"Allow (VRRP|TCP to \S+)|(large packets)", cure):
+        walls = [node for node in nodes if (match[1] or match[2]) in node.dropped]
+        for node in walls:
+            node.drop(match[1] or match[2], None)
+        return bool(walls)
+    if match := re.match(r"Start the host (m\d), or repair the network", cure):
+        named[match[1]].boot()
+        hosts.mend()
+    elif cure.startswith("Free some space"):
+        (named[finding["subject"]].disk / "filler").unlink(missing_ok=True)
+    elif match := re.search(r"Run coxctl leave --force on (m\d), and join it with coxctl token create (.*)\.", cure):
+        named[match[1]].coxctl("leave", "--force")
+        named[match[1]].join(here, *match[2].split())
+    elif match := re.match(r"Run (coxctl (?!doctor)(?:(?! on |, ).)*?)(?: on (m\d))?\.(?: |$)", cure):
+        node = named[match[2]] if match[2] else here
+        node.boot()
+        code, output = node.shell(match[1])
+        print(f"# {node.name}: {match[1]}: exit code {code}", output.splitlines()[-2:] if code else "", flush=True)
+    else:
+        return False
+    return True
+
+
+def cure_all(here: LabHost) -> None:
+    """Follows the first usable cure again and again, until the cluster is healthy."""
+    for _ in range(15):
+        report = here.diagnosis()
+        if report["verdict"] == "healthy":
+            return
+        if not any(follow(finding, here) for finding in report["findings"]):
+            time.sleep(2)
+    raise Failure(f"the cures do not help: {report}")
