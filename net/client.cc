@@ -8,6 +8,7 @@
 #include "base/virtual_time.h"
 #include "net/client_impl.h"
 #include "net/deadlines.h"
+#include "net/h2_request_check.h"
 
 namespace net {
 
@@ -415,6 +416,7 @@ base::Task<std::shared_ptr<ResponseStream>> HttpClient::open(Request request, ba
     }
     auto impl = impl_;
     CO_TRY_VOID(impl->prepare());
+    if (!is_request_target(request.target)) co_return base::invalid_argument("invalid URL");
     impl->add_fields(&request);
     const auto until = base::later(steady_clock::now(), deadline);
     for (int attempt = 0;; ++attempt) {
@@ -448,6 +450,7 @@ base::Task<std::shared_ptr<DuplexStream>> HttpClient::connect(Request request) {
     if (base::in_virtual_time()) co_return base::unavailable("a simulation opens no socket");
     auto impl = impl_;
     CO_TRY_VOID(impl->prepare());
+    if (!is_request_target(request.target)) co_return base::invalid_argument("invalid URL");
     impl->add_fields(&request);
     if (impl->options.tls && !impl->tls_of_one) {
         std::vector<std::string> alpn{"http/1.1"};

@@ -3,6 +3,7 @@
 
 #include <fmt/format.h>
 
+#include <charconv>
 #include <deque>
 
 #include "net/client_impl.h"
@@ -62,6 +63,7 @@ class Duplex final : public DuplexStream,
     base::UniqueFunction<void(bool)> waits_for_head_;
     base::UniqueFunction<void(bool)> waits_for_room_;
     std::size_t room_below_ = 0;
+    std::uint64_t body_left_ = 0;  // of the request, by its content-length
     bool is_head_ = false;
     bool chunked_ = false;
     bool upgraded_ = false;
@@ -75,7 +77,16 @@ void Duplex::begin(const Request& request) {
     chunked_ = list_has_token(request.headers.get("transfer-encoding"), "chunked");
     std::string head = request.method + " " + request.target + " HTTP/1.1\r\n";
     for (const auto& [name, value] : request.headers)
-        h1_append_field(&head, name, value);
+        if (name != "content-length" && name != "transfer-encoding")
+            h1_append_field(&head, name, value);
+    if (chunked_) {
+        h1_append_field(&head, "transfer-encoding", "chunked");
+    } else if (const auto length = request.headers.get("content-length"); !length.empty()) {
+        std::from_chars(length.data(), length.data() + length.size(), body_left_);
+        h1_append_field(&head, "content-length", std::to_string(body_left_));
+    }
+    // What follows such a request belongs to the other protocol.
+    if (request.headers.has("upgrade")) body_left_ = UINT64_MAX;
     push(head + "\r\n");
 }
 
@@ -118,6 +129,12 @@ base::Task<std::optional<std::string>> Duplex::read_some() {
 base::Status Duplex::write(std::string bytes) {
     if (failure_) return *failure_;
     if (bytes.empty()) return {};
+    if (!chunked_ && !upgraded_) {
+        // The server would read the rest as another request.
+        if (bytes.size() > body_left_)
+            return base::invalid_argument("the request body exceeds its content-length");
+        body_left_ -= bytes.size();
+    }
     if (chunked_ && !upgraded_) bytes = fmt::format("{:x}\r\n{}\r\n", bytes.size(), bytes);
     push(std::move(bytes));
     return {};

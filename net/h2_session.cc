@@ -75,6 +75,13 @@ struct H2Session::Callbacks {
         if (type == NGHTTP2_HEADERS || type == NGHTTP2_DATA) {
             H2Stream* stream = s->find(frame->hd.stream_id);
             if (!stream) return 0;
+            // A request's trailers must end it.
+            if (type == NGHTTP2_HEADERS && frame->headers.cat == NGHTTP2_HCAT_HEADERS &&
+                !(frame->hd.flags & NGHTTP2_FLAG_END_STREAM) &&
+                nghttp2_session_check_server_session(s->session_)) {
+                s->reset_stream(stream, NGHTTP2_PROTOCOL_ERROR);
+                return 0;
+            }
             if (type == NGHTTP2_HEADERS) stream->on_headers_end();
             // The stream may have been ended by its owner just now.
             if ((frame->hd.flags & NGHTTP2_FLAG_END_STREAM) &&
@@ -219,7 +226,7 @@ H2Session::H2Session(const Settings& settings) {
     // Our owner counts resets. nghttp2 would queue a GOAWAY, and still take in requests behind it.
     nghttp2_option_set_stream_reset_rate_limit(option, UINT64_MAX, UINT64_MAX);
     // etcdctl 3.4 sends whole URLs as :authority, for which nghttp2 would reset the stream. Servers
-    // check what matters of a request themselves.
+    // use H2RequestCheck instead.
     if (settings.server) nghttp2_option_set_no_http_messaging(option, 1);
     if (settings.server) {
         long_headers_.emplace(settings.max_header_bytes);

@@ -5,7 +5,7 @@ if dep_nghttp2.type_name() == 'internal' ? dep_nghttp2.version().version_compare
   net_args += '-DCOXSWAIN_HAS_MAX_CONTINUATIONS'
 endif
 sources = files(
-  'client.cc', 'client_duplex.cc', 'client_h1.cc', 'client_h2.cc', 'connector.cc', 'grpc.cc', 'grpc_channel.cc', 'gzip.cc', 'h1_codec.cc', 'h2_session.cc',
+  'client.cc', 'client_duplex.cc', 'client_h1.cc', 'client_h2.cc', 'connector.cc', 'grpc.cc', 'grpc_channel.cc', 'gzip.cc', 'h1_codec.cc', 'h2_request_check.cc', 'h2_session.cc',
   'http.cc', 'https_proxy.cc', 'konnectivity.cc', 'long_headers.cc', 'message_inbox.cc', 'pki.cc', 'proxy_protocol.cc', 'resolver.cc', 'server.cc', 'server_exchange.cc',
   'server_h1.cc', 'server_h2.cc', 'spdy.cc', 'spdy_session.cc',
   'tls_context.cc', 'tls_files.cc', 'tls_session.cc', 'transport.cc', 'tunnel.cc',

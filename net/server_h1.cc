@@ -371,14 +371,21 @@ void H1Protocol::begin_request() {
     const std::size_t hosts = head.headers.all("host").size();
     const bool bad_host = hosts > 1 || (hosts == 0 && head.version == HttpVersion::kHttp11);
     const bool foreign_expectation = head.headers.has("expect") && !head.expect_continue;
+    // With any other coding, a proxy and this server could disagree about the body's end.
+    const auto codings = head.headers.all("transfer-encoding");
+    const bool bad_coding =
+        !codings.empty() && (codings.size() > 1 || head.version == HttpVersion::kHttp10 ||
+                             !equals_ignoring_case(codings[0], "chunked"));
     take_absolute_form(&head);
     current_ = std::make_shared<H1Exchange>(c_, *this, std::move(head));
     auto exchange = current_;
     c_.touch();
-    if (bad_host || foreign_expectation) {
+    if (bad_host || bad_coding || foreign_expectation) {
         exchange->keep_alive_ = false;
         if (bad_host)
             refuse(*exchange, 400, hosts == 0 ? "missing Host header" : "multiple Host headers");
+        else if (bad_coding)
+            refuse(*exchange, 501, "unsupported transfer encoding");
         else
             refuse(*exchange, 417, "unknown expectation");
         return;

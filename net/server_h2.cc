@@ -6,6 +6,7 @@
 #include <array>
 
 #include "net/flush.h"
+#include "net/h2_request_check.h"
 #include "net/h2_session.h"
 #include "net/server_impl.h"
 
@@ -64,6 +65,7 @@ class H2Exchange final : public ExchangeBase, public H2Stream {
     void body_taken(std::size_t n) override;
     void grant(std::size_t n);
     void refuse_body();
+    void reject_malformed() { reset(ResetCode{NGHTTP2_PROTOCOL_ERROR}); }
     void body_over();
     bool is_grpc() const { return header("content-type").starts_with("application/grpc"); }
     void submit(int status, const Headers& headers, std::optional<std::size_t> length, bool body);
@@ -94,8 +96,8 @@ class H2Exchange final : public ExchangeBase, public H2Stream {
     std::size_t taken_ = 0;   // of the body, while it has its first window
     std::size_t kept_ = 0;    // of these, what is gathered
     std::unique_ptr<Request> request_;
+    H2RequestCheck check_;
     bool headers_done_ = false;
-    bool malformed_ = false;
     bool no_body_ = false;
     bool long_ = false;
     bool wide_ = false;
@@ -165,17 +167,12 @@ H2Exchange::H2Exchange(ServerConnection& connection, H2Protocol& protocol)
 }
 
 void H2Exchange::on_header(Rcbuf name_buf, Rcbuf value) {
-    if (headers_done_) return;  // trailers: nobody asks for a request's
     const std::string_view name = name_buf.view();
     header_bytes_ += name.size() + value.view().size() + 32;
     if (header_bytes_ > connection_->core().options.max_header_bytes) return;
-    const auto* bytes = reinterpret_cast<const std::uint8_t*>(value.view().data());
-    const bool pseudo = name.starts_with(':');
-    const auto* letters = reinterpret_cast<const std::uint8_t*>(name.data());
-    malformed_ = malformed_ || (pseudo && count_ > 0) ||
-                 (!pseudo && !nghttp2_check_header_name(letters, name.size())) ||
-                 !nghttp2_check_header_value(bytes, value.view().size());
-    if (pseudo) {
+    check_.on_field(name, value.view());
+    if (headers_done_) return;  // trailers: nobody asks for a request's
+    if (name.starts_with(':')) {
         if (name == ":method")
             method_ = std::move(value);
         else if (name == ":path")
@@ -230,16 +227,16 @@ void H2Exchange::on_headers_end() {
     headers_done_ = true;
     no_body_ = method_.view() == "HEAD";
     auto keep = base_pointer();
-    malformed_ = malformed_ || method_.view().empty() || path_.view().empty();
     if (header_bytes_ > connection_->core().options.max_header_bytes)
         refuse(*this, 431, "the request headers are too large");
-    else if (malformed_)
-        refuse(*this, 400, "the request headers are malformed");
+    else if (!check_.on_fields_end())
+        reject_malformed();
     else
         connection_->dispatch(keep);
 }
 
 void H2Exchange::on_chunk(std::string_view bytes) {
+    if (!check_.on_data(bytes.size())) reject_malformed();
     if (over_ || finished_) {
         protocol_->consume_connection(bytes.size());
         return;
@@ -303,6 +300,7 @@ void H2Exchange::body_over() {
 
 void H2Exchange::on_end_stream() {
     body_over();
+    if (!check_.on_end()) return reject_malformed();
     inbox().end();
     if (over_ || !collecting() || started_) return;
     auto keep = base_pointer();

@@ -102,11 +102,13 @@ class Client {
 std::string h2_status(std::uint16_t port, const Fields& fields) {
     Client c(port);
     c.request(fields);
-    const Frame answer = c.next(NGHTTP2_HEADERS);
-    // HPACK's static table: 8 is 200, 12 is 400.
-    return answer.payload.starts_with('\x88')   ? "200"
-           : answer.payload.starts_with('\x8c') ? "400"
-                                                : "neither";
+    for (;;) {
+        const Frame answer = c.next();
+        if (answer.type == NGHTTP2_RST_STREAM) return "reset";
+        // HPACK's static table: 8 is 200.
+        if (answer.type == NGHTTP2_HEADERS || answer.type == -1)
+            return answer.payload.starts_with('\x88') ? "200" : "neither";
+    }
 }
 
 TEST(ServerH2, ChecksHeadersItselfAndTakesAnyAuthority) {
@@ -120,10 +122,28 @@ TEST(ServerH2, ChecksHeadersItselfAndTakesAnyAuthority) {
     EXPECT_EQ(h2_status(s.port(), with(":authority", "x")), "200");
     // etcdctl 3.4 does this.
     EXPECT_EQ(h2_status(s.port(), with(":authority", "http://127.0.0.1:2379")), "200");
-    EXPECT_EQ(h2_status(s.port(), with("X-Upper", "y")), "400");
-    EXPECT_EQ(h2_status(s.port(), with("x", "line\r\nbreak")), "400");
-    EXPECT_EQ(h2_status(s.port(), {{":method", "GET"}, {":scheme", "http"}}), "400");
-    EXPECT_EQ(h2_status(s.port(), {{"x", "y"}, {":method", "GET"}, {":path", "/hello"}}), "400");
+    for (const char* name :
+         {"transfer-encoding", "connection", "te", "content-length", ":path", ":x"})
+        EXPECT_EQ(h2_status(s.port(), with(name, "/x")), "reset") << name;
+    for (const char* path : {"/hello HTTP/1.1", "hello", ""})
+        EXPECT_EQ(h2_status(s.port(), {good[0], good[1], {":path", path}}), "reset") << path;
+    EXPECT_EQ(h2_status(s.port(), with("X-Upper", "y")), "reset");
+    EXPECT_EQ(h2_status(s.port(), with("x", "line\r\nbreak")), "reset");
+    EXPECT_EQ(h2_status(s.port(), {{":method", "GET"}, {":scheme", "http"}}), "reset");
+    EXPECT_EQ(h2_status(s.port(), {{"x", "y"}, {":method", "GET"}, {":path", "/hello"}}), "reset");
+}
+
+TEST(ServerH2, ABodyMustHaveItsDeclaredLength) {
+    TestServer s;
+    Client c(s.port());
+    for (const std::string length : {"0", "3", "2"}) {
+        const std::uint32_t stream = c.next_stream();
+        const Fields fields = {{":method", "POST"}, {":scheme", "http"}, {":path", "/echo"},
+                               {"content-length", length}};
+        c.send(NGHTTP2_HEADERS, NGHTTP2_FLAG_END_HEADERS, stream, Client::block(fields));
+        c.send(NGHTTP2_DATA, NGHTTP2_FLAG_END_STREAM, stream, "ab");
+        EXPECT_EQ(c.next(length == "2" ? NGHTTP2_HEADERS : NGHTTP2_RST_STREAM).stream, stream);
+    }
 }
 
 TEST(ServerH2, RepeatedCookiesAndHostsCostNoMoreThanOtherFields) {
@@ -131,7 +151,8 @@ TEST(ServerH2, RepeatedCookiesAndHostsCostNoMoreThanOtherFields) {
     o.max_header_bytes = 1 << 20;
     TestServer s(o);
     const auto cpu_for = [&](const std::string& name) {
-        std::string block = Client::block({{":method", "GET"}, {":path", "/cookie"}});
+        std::string block =
+            Client::block({{":method", "GET"}, {":scheme", "http"}, {":path", "/cookie"}});
         // Each is added to HPACK's table, and then repeated in one byte.
         for (const std::string& each : {std::string(name.size(), 'x'), name})
             block += '\x40' + Client::block({{each, "a"}}).substr(1) + std::string(8000, '\xbe');
