@@ -2,7 +2,10 @@
 #include "controllers/workloads/replicaset.h"
 
 #include "api/proto/core_v1_replicationcontroller.pb.h"
+#include "apiserver/server.h"
+#include "base/virtual_time.h"
 #include "controllers/workloads/pods_to_delete.h"
+#include "test/apiserver/live_store.h"
 #include "test/controllers/fixture.h"
 
 namespace {
@@ -158,23 +161,53 @@ TEST_F(ReplicaSetTest, SlowStartTriesFewWhenCreatingFails) {
     });
 }
 
+// In virtual time, because batching depends on how fast the changes come.
 TEST_F(ReplicaSetTest, ManyChangesOfItsPodsCostFewLooksAtAllOfThem) {
-    test::on_loop(loop_, [this]() -> base::Awaitable<void> {
-        constexpr int kPods = 400;
-        co_await begin();
-        (void)co_await client_->create<ReplicaSet>(replica_set("web", kPods));
-        co_await has_pods(kPods);
-        const int before = server_->count("update", "replicasets");
-        for (const auto& pod : pods("web")) {
-            set_ready(*pod);
-            co_await boost::asio::post(boost::asio::use_awaitable);
+    constexpr int kPods = 400;
+    base::VirtualTime time(1);
+    apiserver::ApiServerOptions options;
+    options.insecure = true;
+    options.disabled_admission = {"ServiceAccount"};
+    const auto store = std::make_shared<test::LiveStore>();
+    bool is_done = false;
+    const auto body = [&]() -> base::Awaitable<void> {
+        apiserver::ApiServer server(time.loop(), store, options);
+        EXPECT_TRUE(server.start());
+        EXPECT_TRUE(co_await test::eventually([&] { return server.ready(); }));
+        const auto client = server.make_client(apiserver::User::internal("test"));
+        api::Informers informers(time.loop(), client, test::small_caches);
+        api::EventRecorder events(time.loop(), client, {});
+        const auto controller =
+            controllers::make_replicaset(time.loop(), client, informers, events);
+        int writes = 0, ready = 0;
+        informers.of<ReplicaSet>().on_change([&](const auto&, const api::ObjectPtr& now) {
+            ready = api::as<ReplicaSet>(*now).status().readyreplicas();
+            writes += ready > 0 ? 1 : 0;
+        });
+        informers.start();
+        (void)co_await informers.wait_synced();
+        controller->start();
+        (void)co_await client->create<ReplicaSet>(replica_set("web", kPods));
+        (void)co_await base::sleep_for(base::Millis(100));
+        const auto& resource = api::resource_of<Pod>();
+        const auto all = co_await client->list(resource, "default", api::ListOptions());
+        for (const auto& pod : all->items) {
+            EXPECT_TRUE(co_await client->patch(
+                resource, "default", api::meta_of(*pod).name(), api::PatchType::kMerge,
+                R"({"status":{"conditions":[{"type":"Ready","status":"True"}]}})", "status"));
+            (void)co_await base::sleep_for(base::Millis(1));
         }
-        EXPECT_TRUE(
-            co_await test::eventually([this] { return web()->status().readyreplicas() == kPods; }));
+        (void)co_await base::sleep_for(base::Millis(5000));
+        EXPECT_EQ(ready, kPods);
         // Each look that finds a new number writes it.
-        EXPECT_LT(server_->count("update", "replicasets") - before, kPods / 4);
-        co_await stop();
-    });
+        EXPECT_LT(writes, kPods / 4);
+        co_await controller->stop();
+        co_await informers.stop();
+        co_await server.stop(base::Millis(0));
+    };
+    boost::asio::co_spawn(time.loop().context(), body(),
+                          [&](const std::exception_ptr& failure) { is_done = !failure; });
+    EXPECT_TRUE(time.run_until([&] { return is_done; }, std::chrono::minutes(1)));
 }
 
 TEST_F(ReplicaSetTest, ProgressIsWrittenInBatchesAndWithoutConflictsButNeverLeftOut) {
