@@ -227,7 +227,10 @@ bool is_convertible_beta(const TypeMeta& type) {
 bool decode_beta(const TypeMeta& type, std::string_view encoded, Message* out) {
     std::string bytes(encoded);
     if (type.api_version.ends_with("/v1beta1") && !rewrite_v1beta1(type.kind, &bytes)) return false;
-    if (!out->ParseFromString(bytes)) return false;
+    return out->ParseFromString(bytes) && convert_beta_values(out);
+}
+
+bool convert_beta_values(Message* out) {
     convert_if(out, convert_ingress);
     convert_if(out, convert_endpoint_slice);
     convert_if(out, convert_disruption_budget);

@@ -16,5 +16,9 @@ bool is_convertible_beta(const TypeMeta& type);
 // Decodes protobuf of such a type into `out`, the v1 message of the same kind, in canonical form.
 // False if it is malformed.
 bool decode_beta(const TypeMeta& type, std::string_view encoded, Message* out);
+// The same for JSON, which kube-apiserver stores with --storage-media-type=application/json.
+bool decode_beta_json(const TypeMeta& type, std::string_view text, Message* out);
+// The last step of both: converts the fields whose meaning or default has changed.
+bool convert_beta_values(Message* out);
 
 }  // namespace api

@@ -143,6 +143,8 @@ void Budget::allow_for(const ResourceInfo& resource) {
     // Each node of a schema is a message with over 40 fields.
     if (resource.custom == nullptr && resource.kind == "CustomResourceDefinition")
         extend({.bytes = 3 * kRequest.bytes});
+    // Defaults and admission add to what a template has.
+    if (resource.custom == nullptr && resource.kind == "Pod") extend(kRequest);
 }
 
 void Budget::allow_for(const google::protobuf::Message& stored) {

@@ -41,12 +41,15 @@ ResourceTotals aggregate_containers(const core::PodSpec& pod, const TotalsOf& to
     ResourceTotals running;
     ResourceTotals init_peak;
     for (const auto& container : pod.initcontainers()) {
-        ResourceTotals with_sidecars = totals_of(container);
-        add_totals(&with_sidecars, running);
-        if (container.restartpolicy() == "Always")
-            running = std::move(with_sidecars);
-        else
-            raise_totals(&init_peak, with_sidecars);
+        ResourceTotals own = totals_of(container);
+        if (container.restartpolicy() == "Always") {
+            add_totals(&running, own);
+            continue;
+        }
+        // Of the other resources, the sidecars need at least as much later on.
+        for (auto& [name, amount] : own)
+            if (const auto it = running.find(name); it != running.end()) amount += it->second;
+        raise_totals(&init_peak, own);
     }
     for (const auto& container : pod.containers())
         add_totals(&running, totals_of(container));

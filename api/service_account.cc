@@ -4,6 +4,8 @@
 
 #include <boost/json.hpp>
 
+#include "api/codec/bounded.h"
+
 namespace api {
 
 namespace json = boost::json;
@@ -130,9 +132,8 @@ base::Result<std::string> sign_token(const base::JwsKey& key, const TokenClaims&
 }
 
 base::Result<TokenClaims> parse_claims(std::string_view payload) {
-    boost::system::error_code bad;
-    const auto value = json::parse(payload, bad);
-    if (bad || !value.is_object())
+    const auto value = parse_json(payload, Budget()).value_or(nullptr);
+    if (!value.is_object())
         return base::invalid_argument("the token's claims are not a JSON object");
     const auto& from = value.as_object();
     TokenClaims out;

@@ -17,6 +17,7 @@
 #include "apiserver/operations/reviews.h"
 #include "apiserver/operations/scale.h"
 #include "apiserver/operations/tokens.h"
+#include "apiserver/registry/in_schema.h"
 #include "apiserver/server.h"
 #include "base/calls.h"
 #include "base/clock.h"
@@ -228,11 +229,17 @@ class LocalClient final : public api::Client, public std::enable_shared_from_thi
         CO_TRY_VOID(Authorizer::status_of(*decision, write.user, request));
         const auto* known =
             api::find_resource(request.api_group, request.api_version, request.resource);
-        if (known == nullptr)
+        if (known != nullptr) co_return co_await call(known, write);
+        for (int attempt = 1;; ++attempt) {
             known =
                 server.definitions().find(request.api_group, request.api_version, request.resource);
-        if (known == nullptr) co_return api::no_such_path();
-        co_return co_await call(known, write);
+            if (known == nullptr) co_return api::no_such_path();
+            const SchemaPin schema(*known);
+            auto result = co_await call(known, write);
+            if (result || !api::is_conflict(result.error()) || attempt == kMaxSchemaAttempts ||
+                !schema.is_outdated(server.caches()))
+                co_return result;
+        }
     }
 
     WriteContext context() const {

@@ -54,6 +54,29 @@ ActivityRecord current_activity() {
     return out;
 }
 
+std::optional<ObjectActivity> ObjectActivity::parse(std::string_view text) {
+    static constexpr std::pair<std::string_view, Step> kSteps[] = {
+        {"handling a change of ", Step::kHandling},
+        {"indexing ", Step::kIndexing},
+        {"scheduling ", Step::kScheduling},
+        {"syncing ", Step::kSyncing}};
+    const auto take_until = [&](std::string_view end) {
+        const std::string_view taken = text.substr(0, text.find(end));
+        text.remove_prefix(std::min(text.size(), taken.size() + end.size()));
+        return taken;
+    };
+    const auto is_next = [&](const auto& step) { return text.starts_with(step.first); };
+    ObjectActivity out;
+    if (std::ranges::none_of(kSteps, is_next)) out.controller = take_until(": ");
+    const auto* step = std::ranges::find_if(kSteps, is_next);
+    if (step == std::end(kSteps)) return std::nullopt;
+    text.remove_prefix(step->first.size());
+    out.step = step->second;
+    if (out.step != Step::kSyncing) out.kind = take_until(" ");
+    out.key = text;
+    return out;
+}
+
 void check_failpoint() {
     static const char* const failpoints = std::getenv("COXSWAIN_FAILPOINT");
     if (failpoints == nullptr || is_quarantined()) return;

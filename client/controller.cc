@@ -13,13 +13,28 @@
 namespace api {
 namespace {
 
+using Step = base::ObjectActivity::Step;
+
+bool any_quarantined(Step step, const auto& matches) {
+    return std::ranges::any_of(base::g_quarantined_activities, [&](const std::string& text) {
+        const auto activity = base::ObjectActivity::parse(text);
+        return activity && activity->step == step && matches(*activity);
+    });
+}
+
 // Handlers register an object's selector. Without that, a sync would find no pods, and would empty
 // a Service. A key has no kind, so this covers all objects of that namespace and name.
 bool has_skipped_handlers(const std::string& controller, const std::string& key) {
-    return std::ranges::any_of(base::g_quarantined_activities, [&](const std::string& activity) {
-        return (activity.starts_with("handling ") ||
-                activity.starts_with(controller + ": handling ")) &&
-               activity.ends_with(" " + key);
+    return any_quarantined(Step::kHandling, [&](const base::ObjectActivity& one) {
+        return (one.controller.empty() || one.controller == controller) && one.key == key;
+    });
+}
+
+// A sync would take an object that the indexes lack for absent.
+bool shares_namespace_with_unindexed(const std::string& key) {
+    return any_quarantined(Step::kIndexing, [&](const base::ObjectActivity& one) {
+        const std::size_t slash = one.key.find('/');
+        return slash != one.key.npos && key.starts_with(one.key.substr(0, slash + 1));
     });
 }
 
@@ -56,7 +71,9 @@ base::Awaitable<void> Controller::work() {
         if (!key) co_return;
         const base::Activity activity(name_, ": syncing ", *key);
         base::Status result;
-        if (!base::is_quarantined() && !has_skipped_handlers(name_, *key))
+        if (shares_namespace_with_unindexed(*key))
+            queue_.add_after(*key, std::chrono::seconds(2));
+        else if (!base::is_quarantined() && !has_skipped_handlers(name_, *key))
             result = co_await reconcile(*key);
         if (result) {
             queue_.forget(*key);

@@ -15,13 +15,16 @@ namespace api {
 template <class Term>
 class Elected {
   public:
-    // `Options` has identity, lease, renew_deadline, retry and is_gone.
+    // `Options` has identity, lease, renew_deadline, retry, is_gone and election_client. That one,
+    // unless null, renews the Lease, so that a broken connection of `client` cannot end the term.
     template <class Options>
     Elected(base::Loop& loop, std::shared_ptr<Client> client, std::string lease,
             const Options& options, std::function<std::unique_ptr<Term>()> make)
         : make_(std::move(make)),
+          client_(std::move(client)),
           elector_(
-              loop, std::move(client), election(std::move(lease), options), [this] { begin(); },
+              loop, options.election_client ? options.election_client : client_,
+              election(std::move(lease), options), [this] { begin(); },
               [this] { return end(this); }) {}
 
     void start() { elector_.start(); }
@@ -50,6 +53,7 @@ class Elected {
         return out;
     }
     void begin() {
+        client_->write_in(term());
         term_ = make_();
         term_->start();
     }
@@ -60,6 +64,7 @@ class Elected {
     }
 
     std::function<std::unique_ptr<Term>()> make_;
+    std::shared_ptr<Client> client_;
     std::unique_ptr<Term> term_;
     bool keeps_term_ = false;
     LeaderElector elector_;

@@ -2,6 +2,7 @@
 
 #include <unistd.h>
 
+#include "api/codec/bounded.h"
 #include "api/codec/json.h"
 #include "api/codec/yaml.h"
 #include "base/program.h"
@@ -30,7 +31,7 @@ base::Status run_exec_plugin(ExecPlugin plugin, net::ClientOptions* out) {
     plugin.environment["KUBERNETES_EXEC_INFO"] =
         json_text({{"kind", "ExecCredential"}, {"apiVersion", plugin.api_version}, {"spec", spec}});
     TRY(const std::string text, output_of(plugin));
-    const auto response = parse_json(text).value_or(parse_yaml(text).value_or(nullptr));
+    const auto response = parse_json(text, Budget()).value_or(parse_yaml(text).value_or(nullptr));
     const auto field = [&](std::string_view pointer) {
         boost::json::error_code ec;
         const auto* found = response.find_pointer(pointer, ec);

@@ -5,9 +5,11 @@
 
 #include <charconv>
 
+#include "api/codec/bounded.h"
 #include "api/codec/envelope.h"
 #include "api/codec/json.h"
 #include "api/codec/server_json.h"
+#include "api/names.h"
 #include "api/proto/custom.pb.h"
 #include "api/shared_spec.h"
 #include "api/status.h"
@@ -27,14 +29,22 @@ TypeMeta type_of(const ResourceInfo& r) {
     return {r.api_version(), std::string(r.kind)};
 }
 
-std::string path_of(const ResourceInfo& r, const std::string& ns, const std::string& name,
-                    const std::string& sub = {}) {
+// Names come from users' objects. One that is no path segment names nothing, and must not reach the
+// server, which would take it for another path.
+base::Result<std::string> collection_of(const ResourceInfo& r, const std::string& ns) {
     std::string out = (r.group.empty() ? "/api/" : "/apis/") + r.api_version();
-    if (r.namespaced && !ns.empty()) out += "/namespaces/" + net::percent_encode(ns);
-    out += "/" + std::string(r.plural);
-    if (!name.empty()) out += "/" + net::percent_encode(name);
-    if (!sub.empty()) out += "/" + sub;
-    return out;
+    if (r.namespaced && !ns.empty()) {
+        if (!bad_path_segment(ns).empty()) return not_found("namespaces", ns);
+        out += "/namespaces/" + net::percent_encode(ns);
+    }
+    return out + "/" + std::string(r.plural);
+}
+
+base::Result<std::string> path_of(const ResourceInfo& r, const std::string& ns,
+                                  const std::string& name, const std::string& sub = {}) {
+    if (name.empty() || !bad_path_segment(name).empty()) return not_found(r.qualified(), name);
+    TRY(const std::string collection, collection_of(r, ns));
+    return collection + "/" + net::percent_encode(name) + (sub.empty() ? "" : "/") + sub;
 }
 
 // What an answer that is no success says of itself.
@@ -44,7 +54,7 @@ base::Error error_of(int status, std::string_view body) {
     if (envelope && envelope->type.kind == "Status" &&
         s.ParseFromArray(envelope->raw.data(), static_cast<int>(envelope->raw.size())))
         return from_status(std::move(s));
-    if (from_json(body, &s) && !(s.status().empty() && s.reason().empty()))
+    if (from_json(body, &s, Budget()) && !(s.status().empty() && s.reason().empty()))
         return from_status(std::move(s));
     // Other servers and proxies have words of their own.
     if (status == 404) return no_such_path();
@@ -241,7 +251,7 @@ class DirectTransport final : public HttpTransport {
 
     base::Task<net::Response> send(net::Request request, base::Millis deadline) override {
         const base::ActivityPause pause;
-        CO_TRY_VOID(co_await add_credentials(&request));
+        CO_TRY_VOID(co_await prepare(&request));
         for (;;) {
             const auto began = base::steady_now();
             auto response = co_await client_.send(request, deadline);
@@ -257,7 +267,7 @@ class DirectTransport final : public HttpTransport {
     }
     base::Task<std::shared_ptr<net::ResponseStream>> open(net::Request request,
                                                           base::Millis deadline) override {
-        CO_TRY_VOID(co_await add_credentials(&request));
+        CO_TRY_VOID(co_await prepare(&request));
         const auto began = base::steady_now();
         auto stream = co_await client_.open(std::move(request), deadline);
         metrics_.observe("GET", stream ? (*stream)->status() : 0,
@@ -268,7 +278,14 @@ class DirectTransport final : public HttpTransport {
     void close() override { client_.close(); }
 
   private:
-    base::Task<void> add_credentials(net::Request* request) {
+    base::Task<void> prepare(net::Request* request) {
+        // Above 64 KiB of headers, a server may close the connection, which other requests share.
+        constexpr std::size_t kMaxTarget = 56 << 10;
+        if (request->target.size() > kMaxTarget)
+            co_return bad_request(fmt::format("the URL {:.100}... is longer than {} bytes",
+                                              request->target, kMaxTarget));
+        if (request->method == "PATCH")
+            add_query(&request->target, "fieldManager", credentials_.field_manager);
         for (const auto& [name, value] : credentials_.headers)
             request->headers.add(name, value);
         if (credentials_.tokens == nullptr) co_return base::Status();
@@ -302,7 +319,7 @@ class HttpClient final : public Client {
     }
 
     base::Task<List> list(const ResourceInfo& r, std::string ns, ListOptions o) override {
-        std::string target = path_of(r, ns, "");
+        CO_TRY(std::string target, collection_of(r, ns));
         add_query(&target, "labelSelector", o.label_selector);
         add_query(&target, "fieldSelector", o.field_selector);
         add_query(&target, "continue", o.continue_token);
@@ -326,7 +343,8 @@ class HttpClient final : public Client {
     base::Task<std::shared_ptr<WatchStream>> watch(const ResourceInfo& r, std::string ns,
                                                    WatchOptions o) override {
         net::Request request;
-        request.target = path_of(r, ns, "") + "?watch=true&allowWatchBookmarks=true";
+        CO_TRY(request.target, collection_of(r, ns));
+        request.target += "?watch=true&allowWatchBookmarks=true";
         add_query(&request.target, "labelSelector", o.label_selector);
         add_query(&request.target, "fieldSelector", o.field_selector);
         add_query(&request.target, "resourceVersion", o.resource_version);
@@ -336,7 +354,7 @@ class HttpClient final : public Client {
         CO_TRY(auto stream, co_await transport_->open(std::move(request), timeout_));
         if (stream->status() != 200) {
             std::string body;
-            for (;;) {
+            while (body.size() < 1 << 20) {
                 auto more = co_await stream->read_some();
                 if (!more || !*more) break;
                 body += **more;
@@ -348,13 +366,13 @@ class HttpClient final : public Client {
     }
 
     base::Task<ObjectPtr> create(const ResourceInfo& r, ObjectPtr o) override {
-        return object(r, "POST", path_of(r, meta_of(*o).namespace_(), ""), encode(r, *o),
+        return object(r, "POST", collection_of(r, meta_of(*o).namespace_()), encode(r, *o),
                       form_of(r));
     }
 
     base::Task<ObjectPtr> create_for_metadata(const ResourceInfo& r, ObjectPtr o) override {
         if (!r.has_own_message()) co_return co_await create(r, std::move(o));
-        std::string target = path_of(r, meta_of(*o).namespace_(), "");
+        CO_TRY(std::string target, collection_of(r, meta_of(*o).namespace_()));
         std::string body = encode(r, *o);
         CO_TRY(const std::string response,
                co_await call(r, "POST", std::move(target), std::move(body), kProtobuf));
@@ -408,7 +426,7 @@ class HttpClient final : public Client {
 
     base::Task<void> remove_all(const ResourceInfo& r, std::string ns, ListOptions which,
                                 DeleteOptions o) override {
-        std::string target = path_of(r, ns, "");
+        CO_TRY(std::string target, collection_of(r, ns));
         add_query(&target, "labelSelector", which.label_selector);
         add_query(&target, "fieldSelector", which.field_selector);
         std::string body = options_body(r, o);
@@ -423,7 +441,7 @@ class HttpClient final : public Client {
         CO_TRY(auto response, co_await transport_->send(std::move(request), timeout_));
         if (response.status < 200 || response.status > 299)
             co_return error_of(response.status, response.text());
-        co_return parse_json(response.text());
+        co_return parse_json(response.text(), response_budget());
     }
 
     void write_in(std::optional<LeaseTerm> term) override {
@@ -442,11 +460,12 @@ class HttpClient final : public Client {
         return encode_envelope({"meta.k8s.io/v1", "DeleteOptions"}, out);
     }
 
-    base::Task<std::string> call(const ResourceInfo& r, std::string method, std::string target,
-                                 std::string body, std::string content_type) {
+    base::Task<std::string> call(const ResourceInfo& r, std::string method,
+                                 base::Result<std::string> target, std::string body,
+                                 std::string content_type) {
         net::Request request;
         request.method = std::move(method);
-        request.target = std::move(target);
+        CO_TRY(request.target, std::move(target));
         request.headers.set("accept", form_of(r));
         if (!term_.empty() && request.method != "GET")
             request.headers.set(LeaseTerm::kHeader, term_);
@@ -460,8 +479,9 @@ class HttpClient final : public Client {
         co_return std::string(response.text());
     }
 
-    base::Task<ObjectPtr> object(const ResourceInfo& r, std::string method, std::string target,
-                                 std::string body, std::string content_type) {
+    base::Task<ObjectPtr> object(const ResourceInfo& r, std::string method,
+                                 base::Result<std::string> target, std::string body,
+                                 std::string content_type) {
         const std::string_view name = r.message_name;
         CO_TRY(std::string answer, co_await call(r, std::move(method), std::move(target),
                                                  std::move(body), std::move(content_type)));

@@ -25,6 +25,7 @@ class TokenSource {
 struct Credentials {
     net::Headers headers;                 // sent with every request, such as Impersonate-User
     std::shared_ptr<TokenSource> tokens;  // may be null
+    std::string field_manager;            // of its patches; if empty, the user agent decides
 };
 
 // Used on `loop`, and destroyed there. `timeout` is of a call; watches have none.

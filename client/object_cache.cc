@@ -2,7 +2,7 @@
 
 #include "api/shared_spec.h"
 #include "api/util.h"
-#include "base/activity.h"
+#include "base/quarantine.h"
 
 namespace api {
 
@@ -48,6 +48,7 @@ void ObjectCache::add_index(std::string_view name, IndexFunction function) {
 
 void ObjectCache::reindex(Index* index, Entry* entry, const Message* before, const Message* now) {
     const base::Activity activity("indexing ", kind_, " ", entry->key);
+    if (base::is_quarantined()) return;
     auto old_values = before == nullptr ? std::vector<std::string>() : index->function(*before);
     auto new_values = now == nullptr ? std::vector<std::string>() : index->function(*now);
     if (old_values == new_values) return;

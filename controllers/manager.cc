@@ -13,6 +13,7 @@
 #include "controllers/all.h"
 #include "controllers/cache_options.h"
 #include "controllers/controller_accounts.h"
+#include "controllers/unindexed.h"
 
 namespace controllers {
 namespace {
@@ -46,7 +47,7 @@ class Term {
             };
             const Parts parts{loop,      own,      informers_,    options,
                               authority, recorder, api::wall_now, client_of};
-            add(row.make(parts));
+            add(row.make(parts), row.name);
         }
         if (!accounts.empty())
             add(make_controller_accounts(loop, client, informers_, std::move(accounts)));
@@ -73,14 +74,17 @@ class Term {
     struct Pending {
         api::Controller* controller;
         api::Informers::Requested caches;
+        std::string_view row;
     };
 
     // Call right after constructing each controller, which may be null.
-    void add(std::unique_ptr<api::Controller> controller) {
+    void add(std::unique_ptr<api::Controller> controller, std::string_view row = {}) {
         auto caches = informers_.take_requested();
         if (controller == nullptr) return;
         informers_.assign_handlers(controller->name());
-        pending_.push_back({controller.get(), std::move(caches)});
+        for (const auto* some : {&caches.required, &caches.optional})
+            caches_.insert(caches_.end(), some->begin(), some->end());
+        pending_.push_back({controller.get(), std::move(caches), row});
         controllers_.push_back(std::move(controller));
     }
 
@@ -91,10 +95,16 @@ class Term {
         return out;
     }
 
+    static std::string obstacle_of(const Pending& one) {
+        if (waits_for_unindexed(one.row, one.caches)) return "the deletion of a quarantined object";
+        return fmt::format("the list of {}", fmt::join(unsynced(one.caches.required), ", "));
+    }
+
     void start_ready(bool needs_optional) {
         std::erase_if(pending_, [&](const Pending& one) {
             const auto synced = std::mem_fn(&api::Informer::has_synced);
             const bool ready =
+                !waits_for_unindexed(one.row, one.caches) &&
                 std::ranges::all_of(one.caches.required, synced) &&
                 (!needs_optional || std::ranges::all_of(one.caches.optional, synced));
             if (ready) one.controller->start();
@@ -110,17 +120,17 @@ class Term {
         while (!tasks_.stopping()) {
             const auto now = base::steady_now();
             const bool in_grace = now < grace_end;
+            const bool has_unindexed = release_unindexed(caches_);
             start_ready(in_grace);
-            if (pending_.empty()) {
+            if (pending_.empty() && !has_unindexed) {
                 LOG_INFO("controllers", "all {} controllers started", controllers_.size());
                 co_return;
             }
             if (now >= next_warning) {
                 next_warning = now + std::chrono::minutes(1);
                 for (const auto& one : pending_)
-                    LOG_WARN("controllers", "{} has not started: waiting for the list of {}",
-                             one.controller->name(),
-                             fmt::join(unsynced(one.caches.required), ", "));
+                    LOG_WARN("controllers", "{} has not started: waiting for {}",
+                             one.controller->name(), obstacle_of(one));
             }
             const auto slept = co_await base::sleep_for(base::Millis(in_grace ? 5 : 100));
             if (!slept) co_return;
@@ -132,6 +142,7 @@ class Term {
     base::TaskGroup tasks_;
     std::vector<std::unique_ptr<api::EventRecorder>> events_;
     std::vector<std::unique_ptr<api::Controller>> controllers_;
+    std::vector<const api::Informer*> caches_;
     std::vector<Pending> pending_;  // not started yet
 };
 

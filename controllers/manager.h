@@ -23,6 +23,7 @@ struct ManagerOptions {
     base::Millis renew_deadline{10 * 1000};
     base::Millis retry{2 * 1000};
     api::IsGone is_gone;
+    std::shared_ptr<api::Client> election_client;  // see api::Elected
     // The client that acts as a service account in kube-system, on the manager's loop; the same one
     // for each call with a name. Null: every controller uses the manager's own client.
     std::function<std::shared_ptr<api::Client>(std::string_view account)> service_account_client;

@@ -1,6 +1,6 @@
 # controllers: one folder per subject. The manager and shared helpers are at the top.
 sources = files(
-  'all.cc', 'cache_options.cc', 'controller_accounts.cc', 'custom_resources.cc', 'manager.cc', 'patches.cc', 'pod_util.cc',
+  'all.cc', 'cache_options.cc', 'controller_accounts.cc', 'custom_resources.cc', 'manager.cc', 'unindexed.cc', 'patches.cc', 'pod_util.cc',
   'selector_index.cc', 'settings.cc',
   'auth/bootstrap_tokens.cc', 'auth/certificates.cc', 'auth/cluster_role_aggregation.cc', 'auth/legacy_tokens.cc', 'auth/root_ca.cc',
   'auth/service_account.cc', 'auth/token_secrets.cc', 'auth/trust_bundles.cc',

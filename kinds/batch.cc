@@ -14,6 +14,7 @@
 #include "api/proto/batch_v1.pb.h"
 #include "api/release.h"
 #include "api/selector.h"
+#include "api/ungated.h"
 #include "api/util.h"
 #include "base/ascii.h"
 #include "base/index_set.h"
@@ -293,8 +294,18 @@ void prepare_job(Job* job) {
         {"batch.kubernetes.io/controller-uid", job->metadata().uid()});
 }
 
+void check_last_hostname(const Job& job, const Place& root) {
+    if (!is_indexed(job.spec()) || job.spec().completions() <= 0) return;
+    const std::string& name = job.metadata().name();
+    const std::string last = fmt::format("{}-{}", name, job.spec().completions() - 1);
+    if (!api::bad_dns1123_label(last).empty())
+        (root / "metadata" / "name")
+            .invalid(name, "will not able to create pod with invalid DNS label: " + last);
+}
+
 // Others' labels in their place would give the job others' pods.
 void check_new_job(const Job& job, const Place& root) {
+    if (!api::has_change("JobNameOnUpdate")) check_last_hostname(job, root);
     const auto& spec = job.spec();
     const auto& labels = spec.template_().metadata().labels();
     const Place at = root / "spec";
@@ -321,14 +332,7 @@ void check_job(const Job& job, const Place& root) {
         (at / "selector").required();
     if (const auto selector = api::LabelSelector::from(spec.selector()))
         check_selected_labels(spec.has_selector() && selector->matches(labels), labels, at);
-    if (is_indexed(spec) && spec.completions() > 0) {
-        const std::string last =
-            fmt::format("{}-{}", job.metadata().name(), spec.completions() - 1);
-        if (!api::bad_dns1123_label(last).empty())
-            (root / "metadata" / "name")
-                .invalid(job.metadata().name(),
-                         "will not able to create pod with invalid DNS label: " + last);
-    }
+    if (api::has_change("JobNameOnUpdate")) check_last_hostname(job, root);
     check_job_spec(spec, at);
 }
 

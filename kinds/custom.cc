@@ -121,29 +121,26 @@ class CustomRules final : public KindRules {
 
     void prepare_update(const Resource& resource, api::Message* object, const api::Message& old,
                         std::string_view subresource) const override {
-        if (api::as<CustomObject>(*object).fields() == api::as<CustomObject>(old).fields()) return;
-        const auto is_status = [](const CustomObject& part) {
-            const auto members = api::custom_fields(part);
-            return members.size() == members.count("status");
-        };
-        if (subresource == "status" && std::ranges::all_of(differing_parts(*object, old), is_status))
-            return;
-        auto fields = api::custom_fields(*object);
-        auto before = api::custom_fields(old);
-        auto* m = api::mutable_meta(object);
+        const std::string& stored = api::as<CustomObject>(old).fields();
+        if (api::as<CustomObject>(*object).fields() == stored) return;
+        // Earlier releases stored other text for the same value, which is no reason for a write.
+        const auto keep_stored = [&] { static_cast<CustomObject*>(object)->set_fields(stored); };
         if (subresource == "status") {
-            auto next = before;
-            take_member(&next, fields, "status");
-            api::set_custom_fields(object, next);
-            return;
+            const auto parts = differing_parts(*object, old);
+            const auto now = api::custom_fields(parts[0]), was = api::custom_fields(parts[1]);
+            if (now == was) return keep_stored();
+            if (now.size() == now.count("status") && was.size() == was.count("status")) return;
         }
-        if (has_status(resource)) {
+        auto fields = api::custom_fields(*object);
+        const auto before = api::custom_fields(old);
+        if (subresource == "status")
+            take_member(&fields, std::exchange(fields, before), "status");
+        else if (has_status(resource))
             take_member(&fields, before, "status");
-            api::set_custom_fields(object, fields);
-            fields.erase("status");
-            before.erase("status");
-        }
-        if (fields != before) m->set_generation(m->generation() + 1);
+        if (fields == before) return keep_stored();
+        api::set_custom_fields(object, fields);
+        auto* m = api::mutable_meta(object);
+        if (subresource != "status") m->set_generation(m->generation() + 1);
     }
 
     void check_new(const Resource& resource, const api::Message& object,

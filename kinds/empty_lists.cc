@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <boost/json/value.hpp>
 
+#include "api/codec/bounded.h"
 #include "api/codec/envelope.h"
 #include "api/codec/json.h"
 #include "api/proto/core_v1_pod.pb.h"
@@ -83,7 +84,8 @@ base::Result<std::string> owned_empty_lists(const api::ResourceInfo& resource,
     if (!matters || resource.custom != nullptr || api::is_envelope(body) ||
         !RE2::PartialMatch({body.data(), body.size()}, kEmpty))
         return std::string();
-    const boost::json::value source = api::parse_json(body).value_or(nullptr);
+    const boost::json::value source =
+        api::parse_json(body, api::response_budget()).value_or(nullptr);
     api::apply::FieldSet owned;
     for (const auto& [kind, name, is_in_spec] : kOwnedLists) {
         const std::string parent = is_in_spec ? "/spec/" : "/";

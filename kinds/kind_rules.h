@@ -26,8 +26,6 @@ namespace kinds {
 
 using Warnings = std::vector<std::string>;
 
-inline constexpr std::size_t kMaxSpecBytes = 2 << 20;
-
 struct Facts {
     // The generation counts changes of all but metadata and status.
     bool generation = false;
@@ -73,8 +71,6 @@ struct Facts {
     bool is_own_namespace = false;
     // An object may be any number of times larger when it is decoded than when it is stored.
     bool expands_freely = false;
-    // One template makes any number of them, so a decoded spec has at most kMaxSpecBytes.
-    bool bounds_spec = false;
     // The field numbers of spec.nodeName, if the watch cache indexes it.
     std::span<const int> node_name_path;
     // What is wrong with metadata.name, "" for nothing.

@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <boost/json.hpp>
 
+#include "api/codec/bounded.h"
 #include "api/codec/json.h"
 #include "net/http.h"
 
@@ -50,7 +51,9 @@ std::map<std::string, std::string> reasons_of(const json::value* value) {
 }
 
 base::Result<json::value> read(std::string_view text) {
-    TRY(auto out, api::parse_json(text));
+    // An extender without a node cache returns whole Nodes.
+    const api::Budget budget({.elements = 8'000'000, .bytes = std::size_t{512} << 20});
+    TRY(auto out, api::parse_json(text, budget));
     if (const auto error = text_of(member_of(out, "Error")); !error.empty())
         return base::internal_error(error);
     return out;

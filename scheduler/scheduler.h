@@ -19,6 +19,7 @@ struct SchedulerOptions {
     base::Millis renew_deadline{10 * 1000};
     base::Millis retry{2 * 1000};
     api::IsGone is_gone;
+    std::shared_ptr<api::Client> election_client;  // see api::Elected
     // Unschedulable pods are tried again at least so often.
     base::Millis flush{5 * 60 * 1000};
     // Writes under way at one time, about.

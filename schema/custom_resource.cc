@@ -4,7 +4,8 @@
 #include <charconv>
 #include <tuple>
 
-#include "api/codec/json.h"
+#include "api/codec/raw_json.h"
+#include "api/codec/server_json.h"
 #include "api/proto/custom.pb.h"
 #include "api/util.h"
 #include "base/bytes.h"
@@ -260,7 +261,7 @@ boost::json::object custom_fields(const Message& object) {
     const auto& text = as<coxswain::api::CustomObject>(object).fields();
     if (text.empty()) return {};
     // Text gets there through the codec only, which has read it once.
-    auto fields = parse_json(text, 2 * kMaxJsonDepth);
+    auto fields = parse_server_json(text);
     CHECK(fields.has_value() && fields->is_object(), "an object's fields are no JSON");
     return std::move(fields->get_object());
 }
@@ -271,7 +272,7 @@ void set_custom_fields(Message* object, const boost::json::object& fields) {
     if (fields.empty())
         custom->clear_fields();
     else
-        custom->set_fields(json_text(fields));
+        custom->set_fields(canonical_json(fields));
 }
 
 base::Status read_custom(const ResourceInfo& resource, Message* object, JsonProblems* dropped,

@@ -10,7 +10,7 @@
 #include "api/codec/bounded.h"
 #include "api/codec/canonical.h"
 #include "api/codec/duplicates.h"
-#include "api/codec/json.h"
+#include "api/codec/raw_json.h"
 #include "api/codec/reader.h"
 #include "api/codec/scalars.h"
 #include "api/codec/server_json.h"
@@ -228,7 +228,7 @@ bool Decoder::rest(std::string* fields, const std::string& name) {
     fields->push_back(fields->empty() ? '{' : ',');
     append_json_string(fields, name);
     fields->push_back(':');
-    return in_.copy_compact(fields);
+    return in_.copy_compact(fields, Reader::Escapes::kAsWritten);
 }
 
 bool Decoder::slot_value(Message* m, const Slot& slot, std::string_view name, bool top) {
@@ -533,10 +533,12 @@ bool Decoder::int_or_string(Message* m, const TypeInfo& info) {
 
 bool Decoder::raw_json(Message* m, const TypeInfo& info) {
     m->Clear();
+    const std::string& type = info.descriptor->name();
     // JSON keeps its null; the others are then unset.
-    if (in_.peek() == Kind::kNull && info.descriptor->name() != "JSON") return in_.take_null();
+    if (in_.peek() == Kind::kNull && type != "JSON") return in_.take_null();
     std::string text;
-    if (!in_.copy_compact(&text)) return false;
+    if (!in_.copy_compact(&text, Reader::Escapes{type == "RawExtension"})) return false;
+    if (type == "JSON") text = canonical_json(parse_server_json(text).value());
     m->GetReflection()->SetString(m, nth(info, 0), std::move(text));
     return true;
 }
@@ -590,11 +592,6 @@ bool from_protobuf(std::string_view encoded, google::protobuf::Message* message,
 base::Status from_server_json(std::string_view text, google::protobuf::Message* message) {
     message->Clear();
     return codec::Decoder(text, nullptr, nullptr, nullptr, 2 * kMaxJsonDepth).run(message);
-}
-
-base::Status from_value(const boost::json::value& value, google::protobuf::Message* message,
-                        TypeMeta* type, JsonProblems* problems) {
-    return from_json(json_text(value), message, type, problems);
 }
 
 }  // namespace api

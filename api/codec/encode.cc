@@ -6,6 +6,7 @@
 
 #include "api/codec/canonical.h"
 #include "api/codec/json.h"
+#include "api/codec/raw_json.h"
 #include "api/codec/reader.h"
 #include "api/codec/scalars.h"
 #include "api/codec/types.h"
@@ -38,7 +39,7 @@ class Encoder {
         if (out_.back() != '{') out_.push_back(',');
         out_.append(f.key);
     }
-    void raw_json(const std::string& text);
+    void raw_json(const std::string& raw, const TypeInfo& info);
     void rest(const std::string& object);
     template <class T>
     void number(T v) {
@@ -71,7 +72,7 @@ bool is_zero(const Message& m, const TypeInfo& info) {
     return std::ranges::none_of(info, [&](const FieldInfo& f) { return f.is_set(m); });
 }
 
-void Encoder::raw_json(const std::string& raw) {
+void Encoder::raw_json(const std::string& raw, const TypeInfo& info) {
     if (raw.empty()) {
         out_.append("null");
         return;
@@ -79,9 +80,11 @@ void Encoder::raw_json(const std::string& raw) {
     // What came by Protobuf may be anything.
     const std::size_t before = out_.size();
     Reader reader(raw);
-    if (!reader.copy_compact(&out_) || !reader.at_end()) {
+    if (!reader.copy_compact(&out_, Reader::Escapes::kAsWritten) || !reader.at_end()) {
         out_.resize(before);
         out_.append("null");
+    } else if (info.descriptor->name() != "FieldsV1") {
+        out_.replace(before, out_.npos, escape_like_go(out_.substr(before)));
     }
 }
 
@@ -131,7 +134,7 @@ void Encoder::message(const Message& m, const TypeInfo& info, const TypeMeta* ty
                 append_json_string(&out_, info.fields[2].text(m));
             return;
         case Form::kRawJson:
-            raw_json(info.fields[0].text(m));
+            raw_json(info.fields[0].text(m), info);
             return;
         case Form::kStringArray:
             list(m, info.fields[0]);

@@ -455,7 +455,15 @@ bool Reader::skip(std::string_view* out) {
     return true;
 }
 
-bool Reader::copy_compact(std::string* out) {
+bool Reader::copy_compact(std::string* out, Escapes escapes) {
+    // `value` is the only string that was taken since `from`.
+    const auto copy_string = [&](const std::string& value, std::size_t from) {
+        if (escapes == Escapes::kFewest || value.find(kReplacement) != value.npos)
+            return append_json_string(out, value);
+        const std::size_t begin = text_.find('"', from);
+        out->append(text_, begin, text_.rfind('"', at_ - 1) + 1 - begin);
+    };
+    std::size_t start = at_;
     bool first = true;
     switch (peek()) {
         case Kind::kArray:
@@ -463,7 +471,7 @@ bool Reader::copy_compact(std::string* out) {
             out->push_back('[');
             for (bool comma = false; next_element(&first); comma = true) {
                 if (comma) out->push_back(',');
-                copy_compact(out);
+                copy_compact(out, escapes);
             }
             out->push_back(']');
             break;
@@ -471,19 +479,19 @@ bool Reader::copy_compact(std::string* out) {
             enter();
             out->push_back('{');
             std::string key;
-            for (std::size_t members = 0; next_key(&key, &first); ++members) {
+            for (std::size_t members = 0; next_key(&key, &first); ++members, start = at_) {
                 if (!draw_key(members, key)) return false;
                 if (members > 0) out->push_back(',');
-                append_json_string(out, key);
+                copy_string(key, start);
                 out->push_back(':');
-                copy_compact(out);
+                copy_compact(out, escapes);
             }
             out->push_back('}');
             break;
         }
         case Kind::kString: {
             std::string value;
-            if (take_string(&value)) append_json_string(out, value);
+            if (take_string(&value)) copy_string(value, start);
             break;
         }
         case Kind::kNumber: {

@@ -39,7 +39,8 @@ class Reader {
     bool skip(std::string_view* out = nullptr);
     // Takes any value and appends it without blanks. Numbers stay as they are written; those that
     // no double is as large as are a fault.
-    bool copy_compact(std::string* out);
+    enum class Escapes : bool { kFewest, kAsWritten };
+    bool copy_compact(std::string* out, Escapes escapes = Escapes::kFewest);
     // Nothing but blanks is left.
     bool at_end();
 

@@ -2,10 +2,13 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
+#include <boost/container/small_vector.hpp>
 #include <boost/json/value.hpp>
 #include <charconv>
 
 #include "api/codec/json.h"
+#include "api/codec/raw_json.h"
 #include "api/codec/reader.h"
 #include "api/codec/scalars.h"
 
@@ -18,7 +21,28 @@ void append_number(std::string* out, T v) {
     out->append(buffer, std::to_chars(buffer, buffer + sizeof buffer, v).ptr);
 }
 
-void append_value(std::string* out, const boost::json::value& v) {
+enum class Keys : bool { kAsGiven, kSorted };
+
+void append_value(std::string* out, const boost::json::value& v, Keys keys);
+
+void append_object(std::string* out, const boost::json::object& object, Keys keys) {
+    boost::container::small_vector<const boost::json::key_value_pair*, 16> members;
+    for (const auto& member : object)
+        members.push_back(&member);
+    if (keys == Keys::kSorted)
+        std::sort(members.begin(), members.end(),
+                  [](const auto* a, const auto* b) { return a->key() < b->key(); });
+    out->push_back('{');
+    for (const auto* member : members) {
+        if (member != members.front()) out->push_back(',');
+        codec::append_json_string(out, member->key());
+        out->push_back(':');
+        append_value(out, member->value(), keys);
+    }
+    out->push_back('}');
+}
+
+void append_value(std::string* out, const boost::json::value& v, Keys keys) {
     switch (v.kind()) {
         case boost::json::kind::null:
             out->append("null");
@@ -42,19 +66,12 @@ void append_value(std::string* out, const boost::json::value& v) {
             out->push_back('[');
             for (bool comma = false; const auto& item : v.get_array()) {
                 if (std::exchange(comma, true)) out->push_back(',');
-                append_value(out, item);
+                append_value(out, item, keys);
             }
             out->push_back(']');
             return;
         case boost::json::kind::object:
-            out->push_back('{');
-            for (bool comma = false; const auto& [key, item] : v.get_object()) {
-                if (std::exchange(comma, true)) out->push_back(',');
-                codec::append_json_string(out, key);
-                out->push_back(':');
-                append_value(out, item);
-            }
-            out->push_back('}');
+            append_object(out, v.get_object(), keys);
             return;
     }
 }
@@ -63,8 +80,20 @@ void append_value(std::string* out, const boost::json::value& v) {
 
 std::string json_text(const boost::json::value& value) {
     std::string out;
-    append_value(&out, value);
+    append_value(&out, value, Keys::kAsGiven);
     return out;
+}
+
+std::string canonical_json(const boost::json::value& value) {
+    std::string out;
+    append_value(&out, value, Keys::kSorted);
+    return escape_like_go(std::move(out));
+}
+
+std::string canonical_json(const boost::json::object& object) {
+    std::string out;
+    append_object(&out, object, Keys::kSorted);
+    return escape_like_go(std::move(out));
 }
 
 base::Result<std::string> compact_json(std::string_view text) {

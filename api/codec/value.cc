@@ -109,12 +109,26 @@ base::Result<json::value> parse_json(std::string_view text, int max_depth) {
     return Builder(text, max_depth, nullptr).all();
 }
 
+base::Result<json::value> parse_json(std::string_view text, Budget budget, int max_depth) {
+    return Builder(text, max_depth, &budget).all();
+}
+
+base::Status from_json(std::string_view text, google::protobuf::Message* message, Budget budget,
+                       TypeMeta* type) {
+    return from_json(text, message, type, nullptr, &budget);
+}
+
 base::Result<json::value> parse_json(std::string_view text, JsonProblems* problems,
                                      Budget* budget) {
     Builder builder(text, kMaxJsonDepth, budget);
     auto out = builder.all();
     if (out && problems != nullptr && builder.saw_duplicate()) find_duplicates(text, problems);
     return out;
+}
+
+base::Status from_value(const json::value& value, google::protobuf::Message* message,
+                        TypeMeta* type, JsonProblems* problems) {
+    return from_json(json_text(value), message, type, problems);
 }
 
 }  // namespace api

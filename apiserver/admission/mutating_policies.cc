@@ -37,11 +37,17 @@ base::Task<bool> MutatingPolicies::mutate_by(const MutatingPolicy& policy, const
     const api::apply::Type& type = is_request(write)
                                        ? api::apply::type_of(write.object->GetDescriptor())
                                        : kinds::rules_of(shown).type(shown);
+    const auto complete = [&](const json::value& mutated) -> base::Result<json::value> {
+        AdmittedWrite scratch = seen;
+        scratch.object = api::clone(*seen.object);
+        TRY_VOID(take_object(mutated, shown, scratch));
+        return object_json(scratch, shown);
+    };
     json::value object = before;
     for (const auto& params : *all) {
         const auto evaluate = [&] {
             return policy.changed({object, request.at("oldObject"), request, params, ns, access},
-                                  type);
+                                  type, complete);
         };
         CO_TRY(object, co_await checks.run(evaluate));
     }

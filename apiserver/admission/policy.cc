@@ -220,7 +220,8 @@ base::Result<json::value> MutatingPolicy::carry_out(const Mutation& mutation,
 }
 
 base::Result<json::value> MutatingPolicy::changed(const PolicyInput& input,
-                                                  const api::apply::Type& type) const {
+                                                  const api::apply::Type& type,
+                                                  const Complete& complete) const {
     json::value object = input.object;
     cel::CostBudget cost(cel::CostBudget::kPolicy);
     const auto asked = is_asked(values_of(input, &cost));
@@ -230,6 +231,7 @@ base::Result<json::value> MutatingPolicy::changed(const PolicyInput& input,
         const PolicyInput now{object,       input.old_object,       input.request,
                               input.params, input.namespace_object, input.access};
         auto next = carry_out(mutation, now, type);
+        if (next && complete && *next != object) next = complete(*next);
         if (next)
             object = std::move(*next);
         else if (!ignores_failure())

@@ -2,6 +2,7 @@
 // Policies of admission, their expressions compiled: what a validating one has against a write, and
 // what a mutating one makes of it. Pure.
 
+#include <functional>
 #include <optional>
 #include <string>
 #include <vector>
@@ -108,9 +109,11 @@ class MutatingPolicy : public Policy {
     // Called again when others changed the object after it.
     bool is_reinvoked() const { return is_reinvoked_; }
     // What its mutations make of the object. `type`: of the version that it is in. An error for the
-    // first that breaks, unless failures are to be ignored.
-    base::Result<boost::json::value> changed(const PolicyInput& input,
-                                             const api::apply::Type& type) const;
+    // first that breaks, unless failures are to be ignored. `complete`, unless it is empty, decodes
+    // and defaults the result of each mutation.
+    using Complete = std::function<base::Result<boost::json::value>(const boost::json::value&)>;
+    base::Result<boost::json::value> changed(const PolicyInput& input, const api::apply::Type& type,
+                                             const Complete& complete = {}) const;
 
   private:
     struct Mutation {

@@ -4,6 +4,7 @@
 
 #include <boost/json/array.hpp>
 
+#include "api/codec/bounded.h"
 #include "api/codec/json.h"
 #include "api/proto/admission_v1.pb.h"
 #include "api/status.h"
@@ -67,12 +68,19 @@ json::value options_of(const AdmittedWrite& write, const WriteContext& context) 
     return out;
 }
 
+// For the lists that are copied into the client's response.
+void keep_first_items(auto* list) {
+    constexpr int kMaxItems = 1000;
+    if (list->size() > kMaxItems) list->DeleteSubrange(kMaxItems, list->size() - kMaxItems);
+}
+
 // In upstream's words.
 base::Error refusal_of(const api::admission::AdmissionResponse& answer,
                        const std::string& webhook) {
     constexpr int kBadRequest = 400;
     auto status = answer.status();
     if (status.code() < kBadRequest) status.set_code(kBadRequest);
+    if (status.code() > 999) status.set_code(500);  // an HTTP status has three digits
     status.set_status("Failure");
     const std::string who = fmt::format("admission webhook \"{}\" denied the request", webhook);
     const std::string& why = status.message().empty() ? status.reason() : status.message();
@@ -134,9 +142,12 @@ base::Result<Verdict> read_review(std::string_view answer, const Webhook& webhoo
                                   const std::string& uid) {
     api::admission::AdmissionReview review;
     api::TypeMeta type;
-    TRY_VOID(api::from_json(answer, &review, &type));
+    TRY_VOID(api::from_json(answer, &review, api::response_budget(), &type));
     if (!review.has_response()) return base::internal_error("webhook response was absent");
-    const auto& response = review.response();
+    auto& response = *review.mutable_response();
+    keep_first_items(response.mutable_warnings());
+    if (response.status().has_details())
+        keep_first_items(response.mutable_status()->mutable_details()->mutable_causes());
     if (webhook.review_version == "v1")
         TRY_VOID(check_v1_response(response, type, uid, webhook.is_mutating));
     Verdict out;
@@ -147,7 +158,7 @@ base::Result<Verdict> read_review(std::string_view answer, const Webhook& webhoo
         return out;
     }
     if (response.patch().empty() || !webhook.is_mutating) return out;
-    TRY(out.patch, api::parse_json(response.patch()));
+    TRY(out.patch, api::parse_json(response.patch(), api::response_budget()));
     return out;
 }
 

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "api/codec/bounded.h"
 #include "api/proto/core_v1_config.pb.h"
 #include "api/proto/core_v1_pod.pb.h"
 #include "api/status.h"
@@ -55,7 +56,7 @@ base::Result<TolerationList> namespace_tolerations(const Admitting& write, const
     if (!api::meta_of(*object).annotations().contains(key)) return fallback;
     const std::string text(api::annotation(*object, key));
     api::core::PodSpec parsed;
-    if (!text.empty() && !api::from_json(R"({"tolerations":)" + text + "}", &parsed))
+    if (!text.empty() && !api::from_json(R"({"tolerations":)" + text + "}", &parsed, api::Budget()))
         return api::internal("the namespace's annotation " + key + " is not a list of tolerations");
     TRY_VOID(check_length(write, parsed.tolerations()));
     return parsed.tolerations();

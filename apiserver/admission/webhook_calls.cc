@@ -115,7 +115,7 @@ base::Task<std::string> WebhookCalls::post(WebhookServer server, std::string bod
     constexpr int kOk = 200;
     if (answer->status != kOk)
         co_return base::internal_error(
-            fmt::format("the webhook returned HTTP {}: {}", answer->status, answer->text()));
+            fmt::format("the webhook returned HTTP {}: {:.2048}", answer->status, answer->text()));
     co_return std::string(answer->text());
 }
 

@@ -6,6 +6,7 @@
 #include <boost/algorithm/string/split.hpp>
 #include <boost/algorithm/string/trim.hpp>
 
+#include "api/codec/bounded.h"
 #include "api/names.h"
 #include "api/util.h"
 #include "apiserver/audit/log.h"
@@ -128,7 +129,7 @@ void Trail::received(const api::Message& object, const api::TypeMeta& type) {
 
 void Trail::received_patch(std::string_view json) {
     if (!shows_request()) return;
-    if (const auto patch = api::parse_json(json)) request_ = api::json_text(*patch);
+    if (const auto patch = api::parse_json(json, api::Budget())) request_ = api::json_text(*patch);
 }
 
 void Trail::answered(const api::Message& object, const api::TypeMeta& type) {

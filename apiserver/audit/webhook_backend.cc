@@ -2,6 +2,7 @@
 
 #include <bit>
 
+#include "api/codec/server_json.h"
 #include "base/blocking.h"
 #include "base/clock.h"
 #include "base/log.h"
@@ -32,7 +33,7 @@ base::Counter& webhook_errors() {
 }
 
 std::string without_bodies(const std::string& event) {
-    auto parsed = api::parse_json(event, 2 * api::kMaxJsonDepth);
+    auto parsed = api::parse_server_json(event);
     if (!parsed) return event;
     auto& object = parsed->as_object();
     object.erase("requestObject");

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 
+#include "api/codec/bounded.h"
 #include "api/codec/json.h"
 #include "api/codec/wire.h"
 #include "apiserver/auth/issuer_keys.h"
@@ -148,7 +149,7 @@ base::Task<void> ExternalSigner::fetch() {
 
 base::Task<void> ExternalSigner::check_header(std::string encoded) {
     CO_TRY(const std::string text, base::base64url_decode(encoded));
-    CO_TRY(const auto header, api::parse_json(text));
+    CO_TRY(const auto header, api::parse_json(text, api::Budget()));
     if (string_member(header, "typ") != "JWT") co_return base::unavailable("bad type");
     const std::string id = string_member(header, "kid");
     CO_TRY_VOID(check_signer_key_id(id));

@@ -3,6 +3,7 @@
 #include <boost/json.hpp>
 #include <cmath>
 
+#include "api/codec/bounded.h"
 #include "api/proto/authentication_v1.pb.h"
 #include "api/util.h"
 #include "apiserver/auth/issuer_keys.h"
@@ -25,7 +26,7 @@ constexpr const char* kWrongAudience = "the token is not valid for any of the ta
 base::Result<double> time_claim(const json::object& claims, const std::string& name) {
     const auto* claim = claims.if_contains(name);
     if (claim == nullptr || claim->is_null()) return 0.0;
-    const auto number = claim->is_string() ? api::parse_json(claim->get_string())
+    const auto number = claim->is_string() ? api::parse_json(claim->get_string(), api::Budget())
                                            : base::Result<json::value>(*claim);
     if (!number || !number->is_number() || std::abs(number->to_number<double>()) >= 0x1p63)
         return unauthenticated("the claim " + name + " is not a time");
@@ -225,14 +226,14 @@ base::Task<User> ExternalTokens::verify_jwt(std::string token, Waiter waiter) {
     const std::string digest = base::sha256(token) + std::to_string(generation_);
     if (const auto known = verified_.find(digest)) co_return *known;
     const auto jws = base::split_jws(token);
-    const auto claims = api::parse_json(jws ? jws->payload : "");
+    const auto claims = api::parse_json(jws ? jws->payload : "", api::Budget());
     std::string url = claims ? string_member(*claims, "iss") : "";
     // Google omits the scheme in some tokens.
     if (url == "accounts.google.com") url.insert(0, "https://");
     std::shared_ptr<const Issuer> issuer;
     if (const auto issuers = issuers_.lock(); issuers->contains(url)) issuer = issuers->at(url);
     if (!issuer) co_return base::not_found("unknown issuer");
-    CO_TRY(const auto header, api::parse_json(jws->header));
+    CO_TRY(const auto header, api::parse_json(jws->header, api::Budget()));
     const std::string algorithm = string_member(header, "alg");
     if (std::ranges::count(issuer->algorithms, algorithm) == 0 ||
         header.get_object().contains("crit"))

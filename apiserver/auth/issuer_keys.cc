@@ -7,6 +7,7 @@
 
 #include <bit>
 
+#include "api/codec/bounded.h"
 #include "api/codec/json.h"
 #include "base/bytes.h"
 #include "base/clock.h"
@@ -163,7 +164,7 @@ base::Task<boost::json::value> IssuerKeys::get_json(std::string url) {
         if (slash != url.npos) request.target = url.substr(slash);
         const auto response = co_await client_->send(std::move(request), kFetchTimeout);
         if (!response) co_return response.error().with_context(url);
-        if (response->status == 200) co_return api::parse_json(response->text());
+        if (response->status == 200) co_return api::parse_json(response->text(), api::Budget());
         if (response->status / 100 != 3 || redirects == kMaxRedirects)
             co_return base::unavailable(fmt::format("{} returned HTTP {}", url, response->status));
         url = response->headers.get("location");

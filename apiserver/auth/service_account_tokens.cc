@@ -7,6 +7,8 @@
 #include <boost/json.hpp>
 #include <set>
 
+#include "api/codec/bounded.h"
+#include "api/codec/server_json.h"
 #include "api/proto/core_v1_config.pb.h"
 #include "api/proto/core_v1_node.pb.h"
 #include "api/proto/core_v1_pod.pb.h"
@@ -35,9 +37,8 @@ base::Error gone(std::string why) {
 
 // The key's name in the token's header; "" when it has none.
 std::string key_id(const std::string& header) {
-    boost::system::error_code bad;
-    const auto value = json::parse(header, bad);
-    if (bad || !value.is_object()) return {};
+    const auto value = api::parse_json(header, api::Budget()).value_or(nullptr);
+    if (!value.is_object()) return {};
     const auto* id = value.as_object().if_contains("kid");
     return id != nullptr && id->is_string() ? std::string(id->as_string()) : std::string();
 }
@@ -150,15 +151,17 @@ std::string ServiceAccountTokens::openid_keys() const {
     if (current->all.empty() || !settings_.issuers.front().starts_with("https://")) return {};
     json::array out;
     for (const auto& one : current->all)
-        if (one.is_published) out.emplace_back(json::parse(one.key.to_jwk())).at("kid") = one.id;
+        if (one.is_published)
+            out.emplace_back(api::parse_server_json(one.key.to_jwk()).value()).at("kid") = one.id;
     return json::serialize(json::object{{"keys", std::move(out)}});
 }
 
 std::vector<std::string> common_audiences(const std::vector<std::string>& audiences,
                                           const std::vector<std::string>& wanted) {
     std::vector<std::string> out;
+    const std::set<std::string_view> accepted(wanted.begin(), wanted.end());
     for (const auto& audience : audiences)
-        if (std::ranges::find(wanted, audience) != wanted.end()) out.push_back(audience);
+        if (accepted.contains(audience)) out.push_back(audience);
     return out;
 }
 

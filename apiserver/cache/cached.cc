@@ -176,6 +176,7 @@ std::shared_ptr<const Cached> Cached::make(const api::ResourceInfo& resource, st
 std::shared_ptr<const Cached> Cached::at(std::int64_t revision) const {
     auto out = std::make_shared<Cached>(Private(), resource_, generation_, key_, revision, message_,
                                         text_, size_);
+    out->written_at_ = written_at_;
     if (const std::lock_guard lock(mutex_of(this)); views_ && !views_->converted.empty())
         out->views_ = std::make_unique<Views>(Views{.converted = views_->converted});
     return out;
@@ -215,6 +216,7 @@ std::shared_ptr<const Cached> Cached::in_version(const std::shared_ptr<const Cac
         Private(), resource, resource.generation, object->key_, object->revision_, object->message_,
         converted ? converted->text : object->text_ ? object->text_ : kNoText,
         converted ? converted->size : object->size_);
+    view->written_at_ = object->written_at_;
     if (!converted) view->views_ = std::make_unique<Views>(Views{.source = object});
     Kept of_view = kept ? view->keep() : nullptr;
     const std::lock_guard lock(mutex_of(object.get()));
@@ -254,8 +256,8 @@ api::ObjectPtr Cached::object() const {
         made = decode();
     } else {
         const bool is_ours = resource_.has_own_message() || is_own_json();
-        made =
-            kinds::rules_of(resource_).shown(resource_, source->object(), is_ours ? revision_ : 0);
+        made = kinds::rules_of(resource_).shown(resource_, source->object(),
+                                                is_ours ? written_at_ : 0);
     }
     CHECK(made != nullptr, "{} was valid when it was cached", key_);
     lock.lock();
@@ -288,7 +290,7 @@ net::SharedBytes Cached::encoded(Encoding slot, const char* type, Make make) con
 
 net::SharedBytes Cached::json() const {
     return encoded(Encoding::kJson, nullptr, [this] {
-        auto ready = is_protobuf()
+        auto ready = is_protobuf() || written_at_ < resource_.complete_since
                          ? std::nullopt
                          : api::answer_as_stored(resource_, bytes(), revision_);
         return ready ? std::move(*ready) : api::to_shared_json(object(), type_meta(resource_));

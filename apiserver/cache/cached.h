@@ -112,6 +112,8 @@ class Cached {
     std::int64_t generation_;
     std::string key_;
     std::int64_t revision_;
+    // It tells which schema has completed the bytes. Only at() makes it differ.
+    std::int64_t written_at_ = revision_;
     const api::Sections message_;
     const std::shared_ptr<const api::Sections> text_;  // the stored bytes, unless is_protobuf()
     std::size_t size_;

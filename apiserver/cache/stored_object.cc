@@ -3,7 +3,6 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <boost/json/parse.hpp>
 #include <boost/json/value.hpp>
 
 #include "api/beta_versions.h"
@@ -127,11 +126,8 @@ std::unique_ptr<api::Message> from_text(const api::ResourceInfo& resource, std::
     const auto type = api::peek_type(text);
     if (!type || type->kind != resource.kind) return nullptr;
     if (type->api_version == kOldDefinition) {
-        json::error_code failure;
-        json::parse_options options;
-        options.max_depth = api::kMaxJsonDepth;
-        json::value definition = json::parse(text, failure, {}, options);
-        if (failure || !definition.is_object()) return nullptr;
+        json::value definition = api::parse_server_json(text).value_or(nullptr);
+        if (!definition.is_object()) return nullptr;
         to_v1(&definition.as_object());
         auto out = new_of(resource);
         return api::from_value(definition, out.get()) ? std::move(out) : nullptr;
@@ -139,7 +135,9 @@ std::unique_ptr<api::Message> from_text(const api::ResourceInfo& resource, std::
     const auto* form = form_of(resource, *type);
     if (form == nullptr) return nullptr;
     auto out = new_of(*form);
-    if (!api::from_json(text, out.get())) return nullptr;
+    if (api::is_convertible_beta(*type) ? !api::decode_beta_json(*type, text, out.get())
+                                        : !api::from_server_json(text, out.get()))
+        return nullptr;
     kinds::complete_stored(*form, out.get());
     return form == &resource ? std::move(out) : api::convert(*out, resource);
 }
@@ -164,7 +162,7 @@ void drop_wrong_metadata(json::object* object) {
 // Early servers stored the metadata of custom objects unchecked. Such an object must still be seen.
 std::unique_ptr<api::Message> from_unchecked(const api::ResourceInfo& resource,
                                              std::string_view text) {
-    auto value = api::parse_json(text);
+    auto value = api::parse_server_json(text);
     if (!value || !value->is_object()) return nullptr;
     drop_wrong_metadata(&value->get_object());
     auto out = new_of(resource);

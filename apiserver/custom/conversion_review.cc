@@ -4,6 +4,7 @@
 
 #include <boost/json/array.hpp>
 
+#include "api/codec/bounded.h"
 #include "api/codec/json.h"
 #include "api/status.h"
 #include "kinds/core/annotations.h"
@@ -40,8 +41,8 @@ base::Error fault(std::string text) {
 
 // The review's list of objects.
 base::Result<json::array> read_answer(const std::string& answer, const std::string& review_version,
-                                      const std::string& uid) {
-    TRY(json::value review, api::parse_json(answer, 2 * api::kMaxJsonDepth));
+                                      const std::string& uid, api::Budget budget) {
+    TRY(json::value review, api::parse_json(answer, budget, 2 * api::kMaxJsonDepth));
     const std::string version = std::string(kGroup) + review_version;
     // Servers of v1beta1 were never asked to repeat these.
     const bool strict = review_version == "v1";
@@ -130,7 +131,13 @@ base::Result<std::vector<api::ObjectPtr>> converted_objects(const std::string& a
                                                             const std::string& review_version,
                                                             const std::string& uid) {
     const std::string whose = "conversion webhook for " + kind_of(*asked.front().resource);
-    const auto read = read_answer(answer, review_version, uid);
+    // A response may repeat the request, and a parser also draws each key.
+    api::Budget budget;
+    for (const Versioned& one : asked) {
+        const auto size = api::Budget::size_of(*one.object);
+        budget.extend({.elements = 4 * size.elements, .bytes = 4 * size.bytes});
+    }
+    const auto read = read_answer(answer, review_version, uid, budget);
     if (!read) return fault(whose + " failed: " + read.error().message);
     if (read->size() != asked.size())
         return fault(

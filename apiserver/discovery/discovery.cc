@@ -6,6 +6,7 @@
 #include <boost/json.hpp>
 #include <map>
 
+#include "api/codec/server_json.h"
 #include "api/codec/yaml.h"
 #include "api/release.h"
 #include "api/status.h"
@@ -223,7 +224,7 @@ std::string openapi_index(Worker& server) {
     std::string own = api::openapi_v3_index(server.definitions().all());
     const auto& remote = server.api_services().versions();
     if (remote.empty()) return own;
-    json::value index = json::parse(own);
+    json::value index = api::parse_server_json(own).value();
     auto& paths = index.at("paths").as_object();
     for (const auto& v : remote)
         if (!v.discovery->openapi.empty())

@@ -8,6 +8,7 @@
 #include "api/codec/duplicates.h"
 #include "api/codec/envelope.h"
 #include "api/codec/json.h"
+#include "api/codec/server_json.h"
 #include "api/codec/yaml.h"
 #include "api/release.h"
 #include "api/shared_spec.h"
@@ -75,7 +76,7 @@ namespace {
 // end.
 void respond_text(RequestContext& context, int status, std::string json) {
     if (context.accepted.format == Format::kYaml) {
-        const auto value = api::parse_json(json, 2 * api::kMaxJsonDepth);
+        const auto value = api::parse_server_json(json);
         CHECK(value.has_value(), "an answer is no JSON: {}", value.error().message);
         return respond(context, status, context.accepted.content_type(),
                        net::share(api::to_yaml(*value)));

@@ -2,6 +2,7 @@
 // What every handler is given, and the answers that all of them use.
 
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -45,6 +46,8 @@ struct RequestContext {
     std::shared_ptr<LongRunningRequest> long_running;  // null unless it is a watch or a stream
     bool is_proxied = false;                           // to an aggregated API server
     api::Budget budget;                                // for what is built from its body
+    // What read_write() has returned for a custom resource, whose request may start again.
+    std::optional<std::string> body;
 
     WriteContext write_context();
 };

@@ -6,6 +6,7 @@
 
 #include "api/codec/envelope.h"
 #include "api/codec/json.h"
+#include "api/codec/server_json.h"
 #include "api/codec/wire.h"
 #include "api/codec/yaml.h"
 #include "api/status.h"
@@ -81,14 +82,14 @@ ListFormat yaml_format(const ListFormat& json_form, const std::string& key, bool
                                                    std::string* out) -> base::Status {
         std::string json = R"({"items":[)";
         TRY_VOID(append_json(item, &json));
-        TRY(const auto value, api::parse_json(json + "]}", 2 * api::kMaxJsonDepth));
+        TRY(const auto value, api::parse_server_json(json + "]}"));
         std::string yaml = api::to_yaml(value);
         // The end marker that follows a text with trailing empty lines would end the whole list.
         if (yaml.ends_with("\n...\n")) yaml.resize(yaml.size() - 4);
         out->append(yaml, kItems.size());
         return {};
     };
-    const auto frame = api::parse_json(json_form.begin + json_form.end);
+    const auto frame = api::parse_server_json(json_form.begin + json_form.end);
     CHECK(frame.has_value());
     // The keys are sorted.
     boost::json::object before;

@@ -16,6 +16,7 @@
 #include "apiserver/http/routes.h"
 #include "apiserver/operations/reviews.h"
 #include "apiserver/proxy/api_services.h"
+#include "apiserver/registry/in_schema.h"
 #include "apiserver/server.h"
 #include "apiserver/tracing/tracer.h"
 #include "base/activity.h"
@@ -95,6 +96,8 @@ class Worker::Request {
     // Null if there is none.
     const api::ResourceInfo* resource_named(const RequestInfo& info);
     base::Task<void> dispatch_resource();
+    // Runs the handler again if it has failed by an outdated CRD.
+    base::Task<void> write_custom(decltype(&handle_get) handler);
     base::Task<void> serve_other();
 
     Worker& worker_;
@@ -311,7 +314,32 @@ base::Task<void> Worker::Request::dispatch_resource() {
     const auto handler = handler_for(resource, info);
     if (handler == nullptr)
         co_return api::method_not_supported(resource.qualified(), info.verb_name);
+    if (resource.custom != nullptr && !is_read(info.verb)) co_return co_await write_custom(handler);
     co_return co_await handler(worker_, context_);
+}
+
+base::Task<void> Worker::Request::write_custom(decltype(&handle_get) handler) {
+    const std::size_t warnings = context_->warnings.size();
+    const api::Budget budget = context_->budget;
+    for (int attempt = 1;; ++attempt) {
+        const SchemaPin schema(*context_->resource);
+        const base::Status done = co_await handler(worker_, context_);
+        if (done || !context_->body || attempt == kMaxSchemaAttempts) co_return done;
+        // Server-side apply reports an unknown field with 500, and is safe to repeat.
+        const int status = api::http_status(done.error());
+        if (status == 400 || status == 422 || (status == 500 && is_apply(*context_)))
+            (void)co_await worker_.caches_.wait_fresh();
+        else if (status != 409)
+            co_return done;
+        if (!schema.is_outdated(worker_.caches_)) co_return done;
+        CO_TRY_VOID(flow::check_deadline());
+        const api::ResourceInfo* const resource = resource_named(context_->info);
+        if (resource == nullptr) co_return api::no_such_path();
+        CO_TRY_VOID(check_route(*resource, context_->info, context_->exchange->method()));
+        context_->resource = resource;
+        context_->warnings.resize(warnings);
+        context_->budget = budget;
+    }
 }
 
 }  // namespace apiserver

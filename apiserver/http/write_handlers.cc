@@ -158,9 +158,7 @@ base::Task<Converted> yaml_to_json(base::WorkerPool* workers, std::string body,
     co_return co_await base::suspend<base::Result<Converted>>(std::move(start));
 }
 
-}  // namespace
-
-base::Task<std::string> read_write(std::shared_ptr<RequestContext> context) {
+base::Task<std::string> read_body_once(std::shared_ptr<RequestContext> context) {
     CO_TRY_VOID(check_options(*context));
     context->budget.allow_for(*context->resource);
     auto body = co_await receive_body(context);
@@ -183,6 +181,20 @@ base::Task<std::string> read_write(std::shared_ptr<RequestContext> context) {
     }
     if (context->trail && context->info.verb == Verb::kPatch) context->trail->received_patch(*body);
     co_return body;
+}
+
+base::Task<std::string> read_and_keep_body(std::shared_ptr<RequestContext> context) {
+    if (!context->body) {
+        CO_TRY(context->body, co_await read_body_once(context));
+    }
+    co_return *context->body;
+}
+
+}  // namespace
+
+base::Task<std::string> read_write(std::shared_ptr<RequestContext> context) {
+    if (context->resource->custom == nullptr) return read_body_once(std::move(context));
+    return read_and_keep_body(std::move(context));
 }
 
 base::Task<void> handle_create(Worker& server, std::shared_ptr<RequestContext> context) {
@@ -245,7 +257,7 @@ base::Task<void> handle_update(Worker& server, std::shared_ptr<RequestContext> c
         TRY_VOID(check_version_is_said(resource, api::meta_of(*wanted)));
         boost::json::value source;
         if (!api::is_envelope(body) && kinds::may_have_empty_list(body))
-            source = api::parse_json(body).value_or(nullptr);
+            source = api::parse_json(body, api::response_budget()).value_or(nullptr);
         TRY_VOID(kinds::resolve_empty_lists(source, current, wanted.get()));
         return std::exchange(wanted, nullptr);
     };

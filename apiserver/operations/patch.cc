@@ -94,9 +94,9 @@ base::Status check_type(const api::TypeMeta& got, const api::TypeMeta& type,
 base::Result<std::unique_ptr<api::Message>> apply_patch(
     const api::Message& current, api::TypeMeta type, api::PatchType patch_type,
     std::string_view body, api::JsonProblems* problems, api::Budget budget) {
-    api::Budget for_patch = budget;
-    auto parsed = api::parse_json(body, problems, &for_patch);
-    if (for_patch.exceeded()) return for_patch.error();
+    api::Budget patch_budget = budget;
+    auto parsed = api::parse_json(body, problems, &patch_budget);
+    if (patch_budget.exceeded()) return patch_budget.error();
     if (!parsed) return api::bad_request("error decoding patch: " + parsed.error().message);
     auto& patch = *parsed;
     if (problems != nullptr && patch_type == api::PatchType::kJson)
@@ -117,7 +117,7 @@ base::Result<std::unique_ptr<api::Message>> apply_patch(
             return out;
         if (for_scope.exceeded()) return for_scope.error();
         // Refusals show the whole object.
-        TRY(patch, api::parse_json(body));
+        TRY(patch, api::parse_json(body, budget));
     }
     TRY(const auto patched, patched_value(*out, type, patch_type, std::move(patch), budget));
     api::TypeMeta got;

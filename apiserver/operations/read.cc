@@ -4,6 +4,7 @@
 #include <boost/json.hpp>
 #include <charconv>
 
+#include "api/codec/bounded.h"
 #include "api/status.h"
 #include "apiserver/cache/stored_object.h"
 #include "apiserver/custom/converter.h"
@@ -61,9 +62,8 @@ base::Result<ContinueToken> decode_token(const std::string& text) {
     auto bytes = base::base64url_decode(text);
     if (!bytes) bytes = base::base64_decode(text);
     if (!bytes) return bad();
-    boost::system::error_code ec;
-    const auto json = boost::json::parse(*bytes, ec);
-    if (ec || !json.is_object()) return bad();
+    const auto json = api::parse_json(*bytes, api::Budget()).value_or(nullptr);
+    if (!json.is_object()) return bad();
     const auto* revision = json.as_object().if_contains("rv");
     const auto* start = json.as_object().if_contains("start");
     if (revision == nullptr || !revision->is_int64() || start == nullptr || !start->is_string())

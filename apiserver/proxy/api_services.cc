@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <tuple>
 
+#include "api/codec/bounded.h"
 #include "api/codec/json.h"
 #include "api/conditions.h"
 #include "api/status.h"
@@ -289,9 +290,8 @@ base::Task<std::string> ApiServices::ask_for_openapi(api::Ptr<APIService> servic
     if (answer.status != 200 && answer.status != 404)
         co_return base::unavailable(fmt::format("status {}", answer.status));
     const std::string key = path_of(*service).substr(1);
-    boost::system::error_code ec;
-    const json::value index = json::parse(answer.text(), ec);
-    const auto* paths = !ec && index.is_object() ? index.as_object().if_contains("paths") : nullptr;
+    const json::value index = api::parse_json(answer.text(), api::Budget()).value_or(nullptr);
+    const auto* paths = index.is_object() ? index.as_object().if_contains("paths") : nullptr;
     const auto* entry =
         paths != nullptr && paths->is_object() ? paths->as_object().if_contains(key) : nullptr;
     const auto* url = entry != nullptr && entry->is_object()

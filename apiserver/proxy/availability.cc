@@ -5,6 +5,8 @@
 #include <algorithm>
 #include <map>
 
+#include "api/codec/bounded.h"
+
 namespace apiserver {
 
 namespace json = boost::json;
@@ -12,6 +14,9 @@ namespace json = boost::json;
 namespace {
 
 using api::discovery::EndpointSlice;
+
+// Thousands of resources. Every client's discovery repeats them.
+constexpr api::Budget::Size kDiscoverySize{.elements = 100'000, .bytes = std::size_t{6} << 20};
 
 bool has_ready(const EndpointSlice& slice, std::string_view port_name) {
     const bool ready =
@@ -120,7 +125,7 @@ base::Result<json::array> read_resources(std::string_view list, std::string_view
     std::map<std::string, std::size_t, std::less<>> at;
     std::vector<json::object> subresources;
     try {
-        const json::value root = json::parse(list);
+        TRY(const json::value root, api::parse_json(list, api::Budget(kDiscoverySize)));
         for (const auto& item : root.at("resources").as_array()) {
             const auto& resource = item.as_object();
             const std::string name(resource.at("name").as_string());
@@ -159,7 +164,7 @@ base::Result<json::array> read_resources(std::string_view list, std::string_view
 
 base::Result<json::array> read_aggregated_resources(std::string_view list, const APIService& of) {
     try {
-        const json::value root = json::parse(list);
+        TRY(const json::value root, api::parse_json(list, api::Budget(kDiscoverySize)));
         for (const auto& group : root.at("items").as_array()) {
             if (group.at("metadata").at("name").as_string() != of.spec().group()) continue;
             for (const auto& version : group.at("versions").as_array()) {

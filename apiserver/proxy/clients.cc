@@ -30,6 +30,7 @@ std::shared_ptr<net::HttpClient> ProxyClients::find(const net::Endpoint& endpoin
     // A stream has a connection to itself: HTTP/2 would let only so many follow logs at a time.
     options.protocol = net::Protocol::kHttp1;
     options.max_connections = kMostConnections;
+    options.max_response_bytes = std::size_t{32} << 20;  // proxied responses are streamed
     options.user_agent.clear();
     auto client = std::make_shared<net::HttpClient>(loop_, std::move(options));
     if (closed_) client->close();

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <boost/json.hpp>
 
+#include "api/codec/bounded.h"
 #include "api/proto/core_v1_config.pb.h"
 #include "api/status.h"
 #include "api/util.h"
@@ -31,8 +32,7 @@ bool ends_within(std::string_view certificate, std::chrono::hours time,
 
 // Adds `wanted` to a JSON list of strings. Text that is not such a list is replaced.
 void add_to_list(const std::vector<std::string>& wanted, std::string* text) {
-    boost::system::error_code ec;
-    json::value list = json::parse(*text, ec);
+    json::value list = api::parse_json(*text, api::Budget()).value_or(nullptr);
     if (!list.is_array()) list.emplace_array();
     for (const auto& one : wanted)
         if (std::ranges::count(list.get_array(), json::value(one)) == 0)
@@ -125,7 +125,7 @@ std::string FrontProxyAuthority::to_json() const {
 
 base::Result<FrontProxyAuthority> FrontProxyAuthority::from_json(std::string_view text) {
     try {
-        const json::value root = json::parse(text);
+        TRY(const json::value root, api::parse_json(text, api::Budget()));
         FrontProxyAuthority out;
         out.pair.certificate = root.at("certificate").as_string();
         out.pair.key = root.at("key").as_string();

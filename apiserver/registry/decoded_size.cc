@@ -2,7 +2,7 @@
 
 #include <fmt/format.h>
 
-#include "api/shared_spec.h"
+#include "api/proto/core_v1_pod.pb.h"
 #include "api/status.h"
 #include "kinds/kind_rules.h"
 
@@ -12,7 +12,30 @@ namespace {
 // Of a built-in kind. Typical objects grow about fivefold when they are decoded.
 constexpr std::size_t kMaxExpansion = 24;
 constexpr std::size_t kFreeBytes = 128 << 10;
-using kinds::kMaxSpecBytes;
+// Of a pod's spec, and of a template's. The difference is for what a pod gets besides its template.
+constexpr std::size_t kFreePodBytes = 2 << 20, kFreeTemplateBytes = kFreeBytes / 2;
+
+bool is_pod(const api::Message& object) {
+    return object.GetDescriptor() == api::core::Pod::descriptor();
+}
+
+// The spec of a pod, or of a workload's template; otherwise null.
+const api::Message* pod_spec_of(const api::Message& object) {
+    const auto* type = object.GetDescriptor();
+    if (type == api::core::PodSpec::descriptor()) return &object;
+    for (const char* name : {"spec", "template", "jobTemplate"})
+        if (const auto* field = type->FindFieldByName(name); field && field->message_type())
+            return pod_spec_of(object.GetReflection()->GetMessage(object, field));
+    return nullptr;
+}
+
+base::Status check_expansion(const char* what, std::size_t encoded, std::size_t decoded,
+                             std::size_t free) {
+    if (decoded <= free + (kMaxExpansion * encoded)) return {};
+    return api::request_entity_too_large(
+        fmt::format("the {}'s {} bytes decode to {}, and the limit is {} times its size plus {}",
+                    what, encoded, decoded, kMaxExpansion, free));
+}
 
 base::Status check_limits(const api::ResourceInfo& resource, const api::Message& object) {
     const std::string encoded = object.SerializeAsString();
@@ -20,20 +43,13 @@ base::Status check_limits(const api::ResourceInfo& resource, const api::Message&
     budget.allow_for(resource);
     budget.draw_encoded(*object.GetDescriptor(), encoded);
     if (budget.exceeded()) return budget.error();
-    const std::size_t decoded = budget.used().bytes;
-    const kinds::Facts& facts = kinds::rules_of(resource).facts();
-    if (facts.expands_freely) return {};
-    if (decoded > kFreeBytes + (kMaxExpansion * encoded.size()))
-        return api::request_entity_too_large(fmt::format(
-            "the object's {} bytes decode to {}, and the limit is {} times its size plus {}",
-            encoded.size(), decoded, kMaxExpansion, kFreeBytes));
-    if (decoded <= kMaxSpecBytes || !facts.bounds_spec) return {};
-    const auto* spec = api::spec_field(*object.GetDescriptor());
-    if (api::Budget::size_of(object.GetReflection()->GetMessage(object, spec)).bytes >
-        kMaxSpecBytes)
-        return api::request_entity_too_large(
-            fmt::format("spec: exceeded the limit of {} decoded bytes", kMaxSpecBytes));
-    return {};
+    if (kinds::rules_of(resource).facts().expands_freely) return {};
+    TRY_VOID(check_expansion("object", encoded.size(), budget.used().bytes, kFreeBytes));
+    // A template makes any number of pods, and those lack the rest of its object.
+    const api::Message* spec = pod_spec_of(object);
+    if (spec == nullptr) return {};
+    return check_expansion("pod spec", spec->ByteSizeLong(), api::Budget::size_of(*spec).bytes,
+                           is_pod(object) ? kFreePodBytes : kFreeTemplateBytes);
 }
 
 bool exceeds_budget(const api::ResourceInfo& resource, const api::Message& object,
@@ -47,11 +63,13 @@ bool exceeds_budget(const api::ResourceInfo& resource, const api::Message& objec
 
 }  // namespace
 
-bool is_small(const api::Sections& object, std::size_t stored_bytes) {
+bool is_small(const api::Message& object, const api::Sections& sections, std::size_t stored_bytes) {
+    const std::size_t decoded = sections.decoded_bytes();
+    if (decoded <= kFreeTemplateBytes) return true;
     // Half of the free bytes make up for the envelope. An element has at least 32 bytes.
-    static_assert(kMaxSpecBytes / api::Budget::kElementBytes < api::Budget::kRequest.elements);
-    return object.decoded_bytes() <=
-           std::min(kMaxSpecBytes, (kFreeBytes / 2) + (kMaxExpansion * stored_bytes));
+    static_assert(kFreePodBytes / api::Budget::kElementBytes < api::Budget::kRequest.elements);
+    return decoded <= std::min(kFreePodBytes, (kFreeBytes / 2) + (kMaxExpansion * stored_bytes)) &&
+           (is_pod(object) || pod_spec_of(object) == nullptr);
 }
 
 base::Status check_decoded_size(const api::ResourceInfo& resource, const api::Message& object,

@@ -16,6 +16,6 @@ base::Status check_decoded_size(const api::ResourceInfo& resource, const api::Me
                                 const api::Message* old, std::string_view subresource);
 
 // True only if a built-in object passes that check. It reads no section twice.
-bool is_small(const api::Sections& object, std::size_t stored_bytes);
+bool is_small(const api::Message& object, const api::Sections& sections, std::size_t stored_bytes);
 
 }  // namespace apiserver

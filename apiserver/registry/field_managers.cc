@@ -284,6 +284,15 @@ void own_changed(const api::ResourceInfo& asked, const WriteContext& context,
     if (!edited && had.empty()) return;  // nobody is told of until somebody applies something
     MessageChanges changes(asked, subresource, old, *object);
     const apply::Author author = author_of(asked, context.manager, subresource);
+    // A Scale has the managers of the replicas, and is not tracked while there are none.
+    if (subresource == "scale" && std::ranges::none_of(had, [&](const auto& entry) {
+            const apply::Difference* in = changes.in(entry.apiversion());
+            return in != nullptr &&
+                   apply::common_members(entry.fieldsv1().raw(), in->changed()) > 0;
+        })) {
+        *entries = had;
+        return;
+    }
     if (!edited) {
         if (is_identical(sent, had))
             *entries = std::move(sent);
@@ -333,10 +342,11 @@ base::Result<std::unique_ptr<api::Message>> apply_configuration(
         return budget.exceeded() ? budget.error() : api::bad_request(decoded.error().message);
     TRY_VOID(
         kinds::resolve_empty_lists(applied.object, live ? *live : asked.prototype(), out.get()));
-    // A Node is created with its status, but that gives no ownership.
-    if (live == nullptr) {
+    // What this write cannot change gives no ownership: neither the status that a Node is created
+    // with, nor that which was there before the first apply.
+    if (live == nullptr || api::meta_of(*live).managedfields().empty()) {
         for (auto& entry : applied.managers.entries())
-            cut_unwritten(asked, subresource, &entry.fields);
+            cut_unwritten(asked, entry.head.subresource(), &entry.fields);
         applied.managers.drop_empty();
     }
     applied.managers.write(api::mutable_meta(out.get())->mutable_managedfields());

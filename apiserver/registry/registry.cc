@@ -124,20 +124,21 @@ base::Task<std::optional<std::int64_t>> Registry::commit(const api::ResourceInfo
 
 base::Task<std::optional<std::int64_t>> Registry::write(
     const api::ResourceInfo& resource, std::string key, std::string value, std::int64_t at_revision,
-    std::int64_t schema, std::optional<api::LeaseTerm> term, CachedPtr* found) {
-    while (schema != 0) {
+    const SchemaPin* schema, std::optional<api::LeaseTerm> term, CachedPtr* found) {
+    for (std::int64_t crd_revision = schema->revision(); crd_revision != 0;) {
         const auto& crds = api::resource_of<api::apiextensions::CustomResourceDefinition>();
-        const std::string crd_key =
-            crds.storage_key("", resource.custom->definition().metadata().name());
         pb::TxnRequest txn;
-        kvstore::require_revision(crd_key, schema, &txn);
+        kvstore::require_revision(schema->key(), crd_revision, &txn);
         CO_TRY(const auto written,
                co_await put(resource, key, value, std::move(txn), at_revision, term, found));
         if (written || (*found ? (*found)->revision() : 0) != at_revision) co_return written;
-        CO_TRY(const CachedPtr crd, co_await read_store(crds, crd_key));
-        const CachedPtr object = Cached::make(caches_.of(resource).resource(), key, 0, value);
-        if (crd && object) value = completed_by(*crd, *object);
-        schema = crd ? crd->revision() : 0;
+        CO_TRY(const CachedPtr crd, co_await read_store(crds, schema->key()));
+        if (!schema->matches(crd)) {
+            // The next attempt must find the new CRD.
+            CO_TRY_VOID(co_await schema->check(&caches_));
+            co_return schema->conflict();
+        }
+        crd_revision = crd->revision();
     }
     co_return co_await put(resource, std::move(key), std::move(value), pb::TxnRequest(),
                            at_revision, std::move(term), found);

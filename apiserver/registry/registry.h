@@ -27,6 +27,7 @@ namespace apiserver {
 class Admission;
 class Authorizer;
 class Converter;
+class SchemaPin;
 namespace audit {
 class Trail;
 }
@@ -156,10 +157,10 @@ class Registry {
                                                    std::int64_t at_revision,
                                                    std::optional<api::LeaseTerm> term,
                                                    CachedPtr* found);
-    // The same with a put. `schema` is the schema_revision() from before the object was defaulted.
+    // The same with a put. `schema` is from before the object was defaulted.
     base::Task<std::optional<std::int64_t>> write(const api::ResourceInfo& resource,
                                                   std::string key, std::string value,
-                                                  std::int64_t at_revision, std::int64_t schema,
+                                                  std::int64_t at_revision, const SchemaPin* schema,
                                                   std::optional<api::LeaseTerm> term,
                                                   CachedPtr* found);
     // Adds the put to `txn`, and commits that.

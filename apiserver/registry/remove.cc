@@ -64,7 +64,7 @@ struct Registry::Removal {
     const WriteContext& context;
     const AdmittedWrite request;
     const std::string key;
-    const std::int64_t schema = schema_revision(resource);
+    const SchemaPin schema{resource};
     CachedPtr current;
     bool is_fresh = false;  // the datastore has returned `current`, or was sent a condition on it
 };
@@ -115,7 +115,7 @@ base::Task<std::optional<Removed>> Registry::try_remove(Removal* removal) {
         removal->is_fresh = true;
         CO_TRY(written,
                co_await write(resource, removal->key, std::move(value), current->revision(),
-                              removal->schema, context.term, &removal->current));
+                              &removal->schema, context.term, &removal->current));
     }
     if (!written) co_return std::optional<Removed>();
     m->set_resourceversion(std::to_string(*written));

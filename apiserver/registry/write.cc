@@ -5,6 +5,7 @@
 
 #include "api/codec/envelope.h"
 #include "api/codec/json.h"
+#include "api/codec/raw_json.h"
 #include "api/shared_spec.h"
 #include "api/status.h"
 #include "api/util.h"
@@ -140,6 +141,8 @@ class Registry::Write {
     base::Task<void> draft_update(const Transform* transform);
     // The steps after the draft's last change, up to its bytes.
     base::Task<void> validate(DeferredClaims* deferred = nullptr);
+    // Also encodes a built-in object.
+    base::Status fit_limits();
     base::Task<void> encode();
     bool is_unchanged();
     // `txn` has further conditions and writes, for built-in kinds only.
@@ -155,7 +158,7 @@ class Registry::Write {
     const api::ResourceInfo& resource_;
     const api::ResourceInfo& asked_;
     WriteContext context_;
-    std::int64_t schema_ = schema_revision(resource_);
+    const SchemaPin schema_{resource_};
     std::string key_;
     CachedPtr current_;      // what is stored at key_, as far as is known
     bool is_fresh_ = false;  // current_ came from the datastore
@@ -192,6 +195,18 @@ base::Task<void> Registry::Write::encode() {
     co_return base::Status();
 }
 
+base::Status Registry::Write::fit_limits() {
+    const api::Message& object = *draft_.object();
+    if (resource_.has_own_message()) draft_.encode(resource_);
+    if (draft_.sections() != nullptr && is_small(object, *draft_.sections(), draft_.value().size()))
+        return {};
+    auto fits = check_decoded_size(resource_, object, draft_.old().get(), request_.subresource);
+    if (fits || context_.applied || draft_.meta()->managedfields().empty()) return fits;
+    // As for an object that is too large for the datastore.
+    draft_.meta()->clear_managedfields();
+    return fit_limits();
+}
+
 base::Task<void> Registry::Write::validate(DeferredClaims* deferred) {
     const api::Message& object = *draft_.object();
     const api::Message* const old = draft_.old().get();
@@ -201,9 +216,7 @@ base::Task<void> Registry::Write::validate(DeferredClaims* deferred) {
                       ? kinds::validate_create(resource_, object, asked_)
                       : kinds::validate_update(resource_, object, *old, subresource, asked_);
     if (!errors.empty()) co_return api::invalid(asked_, request_.name, errors);
-    if (resource_.has_own_message()) draft_.encode(resource_);
-    if (draft_.sections() == nullptr || !is_small(*draft_.sections(), draft_.value().size()))
-        CO_TRY_VOID(check_decoded_size(resource_, object, old, subresource));
+    CO_TRY_VOID(fit_limits());
     warn(kinds::rules_of(resource_).warnings(object, old), context_);
     CO_TRY_VOID(co_await registry_.admission().confirm(resource_, request_, context_));
     // As upstream, this is checked last: a dry run may carry a version, and "0" counts as unset.
@@ -220,7 +233,7 @@ Registry::Write::Attempt Registry::Write::put(etcdserverpb::TxnRequest txn) {
     const std::int64_t revision = current_ ? current_->revision() : 0;
     if (!context_.absent_key.empty()) kvstore::require_revision(context_.absent_key, 0, &txn);
     auto writing = txn.compare().empty()
-                       ? registry_.write(resource_, key_, draft_.value(), revision, schema_,
+                       ? registry_.write(resource_, key_, draft_.value(), revision, &schema_,
                                          context_.term, &current_)
                        : registry_.put(resource_, key_, draft_.value(), std::move(txn), revision,
                                        context_.term, &current_);
@@ -332,6 +345,7 @@ Registry::Write::Attempt Registry::Write::try_create() {
     for (int attempt = 0;; ++attempt) {
         key_ = resource_.storage_key(m->namespace_(), m->name());
         if (context_.dry_run) {
+            CO_TRY_VOID(co_await schema_.check(&registry_.caches()));
             CO_TRY_VOID(co_await read_current());
             co_return current_ ? std::nullopt : std::optional(api::version_of(*draft_.object()));
         }
@@ -387,6 +401,7 @@ base::Task<void> Registry::Write::draft_update(const Transform* transform) {
     request_.old = draft_.old();
     CO_TRY_VOID(co_await registry_.admission().admit(resource_, request_, context_));
     name_owners_once(draft_.meta(), context_, kAfterMutation);
+    api::keep_equal_raw_json(old, object);
     if (drops_managed_fields_) draft_.meta()->clear_managedfields();
     const kinds::Warnings dropped = kinds::drop_gated(object, &old);
     warn(dropped, context_);
@@ -424,6 +439,8 @@ Registry::Write::Attempt Registry::Write::try_update(const Transform* transform)
         if (!current_ || current_->revision() != revision) co_return retry;
     }
     CO_TRY_VOID(drafted);
+    // An outdated schema may have pruned the only change.
+    if (is_same || context_.dry_run) CO_TRY_VOID(co_await schema_.check(&registry_.caches()));
     if (context_.dry_run) co_return std::optional(revision);
 
     Reserved freed = reserved_by(*draft_.old());

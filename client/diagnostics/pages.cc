@@ -122,7 +122,11 @@ DiagnosticPage slis_page(const base::Registry& slis) {
     return {200, slis.render() + process.render("process_start_time"), kMetricsContentType};
 }
 
-std::map<std::string, std::string> build_info(const std::string& version) {
+std::map<std::string, std::string> build_info(const std::string& binary) {
+    const std::string version =
+        g_reports_binary_version || release_of_version(binary) == emulated_release()
+            ? binary
+            : emulated_release().first_version();
     const auto dot = version.find('.');
     return {{"major", version.substr(1, dot - 1)},
             {"minor", version.substr(dot + 1, version.find('.', dot + 1) - dot - 1)},
@@ -168,7 +172,7 @@ DiagnosticPage statusz_page(std::string_view component, std::string_view accept)
         std::max<std::int64_t>(0, std::chrono::system_clock::to_time_t(base::system_now()) - start);
     const std::string started = fmt::format("{:%FT%TZ}", fmt::gmtime(start));
     auto info = build_info(kKubernetesVersion);
-    const std::string binary = info["gitVersion"].substr(1);
+    const std::string binary = std::string(kKubernetesVersion).substr(1) + "+coxswain";
     const std::string emulated = emulated_release().text();
     const std::vector<std::string> paths{"/flagz",  "/healthz", "/livez",  "/metrics",
                                          "/readyz", "/statusz", "/version"};

@@ -43,8 +43,12 @@ bool is_log_healthy();
 // /metrics/slis of the registry that HealthReport counts in.
 DiagnosticPage slis_page(const base::Registry& slis);
 
+// Clients such as Helm choose APIs by the version that a server reports, so that is the emulated
+// one. Only kube-apiserver's own --emulated-version reports the binary's. Set before threads start.
+inline bool g_reports_binary_version = false;
+
 // The fields of /version, by their JSON names. `version` is as "v1.37.0".
-std::map<std::string, std::string> build_info(const std::string& version);
+std::map<std::string, std::string> build_info(const std::string& binary);
 // Adds kubernetes_build_info.
 void add_build_info(const std::string& version, base::Registry* registry);
 

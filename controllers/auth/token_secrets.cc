@@ -1,5 +1,6 @@
 #include "controllers/auth/token_secrets.h"
 
+#include "api/names.h"
 #include "api/proto/core_v1_config.pb.h"
 #include "api/service_account.h"
 #include "api/status.h"
@@ -62,7 +63,8 @@ class TokenSecrets final : public api::Controller {
         if (name.empty()) co_return base::Status();
         const std::string ns = secret->metadata().namespace_();
         auto account = accounts_.get_as<ServiceAccount>(api::key_of(ns, name));
-        if (account == nullptr || (!uid.empty() && account->metadata().uid() != uid)) {
+        const bool may_exist = api::bad_dns1123_subdomain(name).empty();
+        if (may_exist && (!account || (!uid.empty() && account->metadata().uid() != uid))) {
             // The informer may be behind: a secret is not deleted for that.
             auto found = co_await client_->get<ServiceAccount>(ns, name);
             if (!found && !api::is_not_found(found.error())) co_return found.error();

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <map>
+#include <optional>
 #include <unordered_map>
 
 #include "api/ip.h"
@@ -19,25 +20,33 @@ using api::core::ServicePort;
 using api::discovery::Endpoint;
 using api::discovery::EndpointSlice;
 
-// The number of a Service's target port on this pod; 0 when the pod has no port of that name.
-int target_port(const ServicePort& port, const Pod& pod) {
-    const auto& target = port.targetport();
-    if (!port.has_targetport()) return port.port();
-    if (target.type() == 0) return target.intval() != 0 ? target.intval() : port.port();
-    const std::string protocol = port.protocol().empty() ? "TCP" : port.protocol();
-    const auto find = [&](const api::core::Container& container) {
-        for (const auto& candidate : container.ports())
-            if (candidate.name() == target.strval() &&
-                (candidate.protocol().empty() ? "TCP" : candidate.protocol()) == protocol)
-                return candidate.containerport();
-        return 0;
+// By name and protocol.
+using NamedPorts = std::map<std::pair<std::string_view, std::string_view>, int>;
+
+std::string_view protocol_of(const auto& port) {
+    return port.protocol().empty() ? std::string_view("TCP") : port.protocol();
+}
+
+NamedPorts named_ports(const Pod& pod) {
+    NamedPorts out;
+    const auto add = [&](const api::core::Container& container) {
+        for (const auto& port : container.ports())
+            out.try_emplace({port.name(), protocol_of(port)}, port.containerport());
     };
-    for (const auto& container : pod.spec().containers())
-        if (const int found = find(container); found != 0) return found;
+    std::ranges::for_each(pod.spec().containers(), add);
     for (const auto& container : pod.spec().initcontainers())
-        if (container.restartpolicy() == "Always")
-            if (const int found = find(container); found != 0) return found;
-    return 0;
+        if (container.restartpolicy() == "Always") add(container);
+    return out;
+}
+
+// The number of a Service's target port on this pod; 0 when the pod has no port of that name.
+// `named` is filled in when it is first needed.
+int target_port(const ServicePort& port, const Pod& pod, std::optional<NamedPorts>* named) {
+    const auto& target = port.targetport();
+    if (target.type() == 0) return target.intval() != 0 ? target.intval() : port.port();
+    if (!*named) *named = named_ports(pod);
+    const auto found = (*named)->find({target.strval(), protocol_of(port)});
+    return found == (*named)->end() ? 0 : found->second;
 }
 
 // Pods may report legacy spellings, which the API rejects in endpoints.
@@ -75,8 +84,9 @@ void fill_target(const Pod& pod, api::core::ObjectReference* target) {
 using PortNumbers = std::vector<int>;
 PortNumbers numbers_of(const Service& service, const Pod& pod) {
     PortNumbers out;
+    std::optional<NamedPorts> named;
     for (const auto& port : service.spec().ports())
-        out.push_back(target_port(port, pod));
+        out.push_back(target_port(port, pod, &named));
     return out;
 }
 bool has_any(const PortNumbers& numbers) {

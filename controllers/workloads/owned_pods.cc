@@ -8,6 +8,7 @@
 #include "client/write_barrier.h"
 #include "controllers/patches.h"
 #include "controllers/pod_util.h"
+#include "controllers/workloads/copies.h"
 
 namespace controllers {
 namespace {
@@ -164,6 +165,7 @@ base::Awaitable<OwnedPods::Done> OwnedPods::create(std::string key, api::ObjectP
     }
     int tried = 0;
     for (int size = proven_.erase(key) > 0 ? kProvenBatch : 1; tried < count; size *= 2) {
+        size = std::min(size, copies_at_once(*owner));
         std::vector<base::Task<void>> batch;
         for (const int end = std::min(tried + size, count); tried < end; ++tried)
             batch.push_back(create_one(key, owner, make(tried)));

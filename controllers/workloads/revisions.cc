@@ -3,9 +3,10 @@
 #include <boost/json/object.hpp>
 
 #include <algorithm>
-#include <boost/algorithm/string/replace.hpp>
 
+#include "api/codec/bounded.h"
 #include "api/codec/json.h"
+#include "api/codec/raw_json.h"
 #include "api/status.h"
 #include "api/util.h"
 #include "controllers/pod_util.h"
@@ -26,37 +27,17 @@ bool holds(const ControllerRevision& revision, const std::string& data) {
     return revision_data(*held) == data;
 }
 
-void sort_keys(boost::json::value* value) {
-    if (auto* list = value->if_array())
-        for (auto& element : *list)
-            sort_keys(&element);
-    if (!value->is_object()) return;
-    std::map<std::string, boost::json::value> sorted;
-    for (auto& member : value->get_object()) {
-        sort_keys(&member.value());
-        sorted.emplace(member.key(), std::move(member.value()));
-    }
-    auto& out = value->emplace_object();
-    for (auto& [key, member] : sorted)
-        out.emplace(key, std::move(member));
-}
-
 }  // namespace
 
 std::string revision_data(const api::core::PodTemplateSpec& pod_template) {
     // kubectl compares it byte by byte with what Go would write.
-    auto value = api::to_value(pod_template);
-    sort_keys(&value);
-    std::string text = api::json_text(value);
-    for (const auto& [mark, escaped] :
-         {std::pair("<", "\\u003c"), {">", "\\u003e"}, {"&", "\\u0026"}})
-        boost::replace_all(text, mark, escaped);
+    const std::string text = api::canonical_json(api::to_value(pod_template));
     const std::string rest = text == "{}" ? "}" : "," + text.substr(1);
     return R"({"spec":{"template":{"$patch":"replace")" + rest + "}}";
 }
 
 base::Result<api::core::PodTemplateSpec> template_of(const ControllerRevision& revision) {
-    TRY(const auto value, api::parse_json(revision.data().raw()));
+    TRY(const auto value, api::parse_json(revision.data().raw(), api::response_budget()));
     const auto* spec = value.is_object() ? value.as_object().if_contains("spec") : nullptr;
     const auto* held =
         spec != nullptr && spec->is_object() ? spec->as_object().if_contains("template") : nullptr;

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <charconv>
+#include <set>
 
 #include "api/quantity.h"
 #include "api/release.h"
@@ -247,21 +248,18 @@ std::shared_ptr<Pod> stateful_pod(const StatefulSet& set, int ordinal,
     auto* spec = pod->mutable_spec();
     spec->set_hostname(m->name());
     spec->set_subdomain(set.spec().servicename());
+    // As upstream, the PVCs come first, and replace the volumes of their names.
+    auto others = std::exchange(*spec->mutable_volumes(), {});
+    std::set<std::string_view> claims;
     for (const auto& claim : set.spec().volumeclaimtemplates()) {
-        const std::string& name = claim.metadata().name();
-        auto* volumes = spec->mutable_volumes();
-        volumes->erase(std::remove_if(volumes->begin(), volumes->end(),
-                                      [&](const auto& volume) { return volume.name() == name; }),
-                       volumes->end());
-        auto* volume = volumes->Add();
-        volume->set_name(name);
-        volume->mutable_volumesource()->mutable_persistentvolumeclaim()->set_claimname(name + "-" +
-                                                                                       m->name());
+        if (!claims.insert(claim.metadata().name()).second) continue;
+        auto* volume = spec->add_volumes();
+        volume->set_name(claim.metadata().name());
+        volume->mutable_volumesource()->mutable_persistentvolumeclaim()->set_claimname(
+            claim_name(set, claim, ordinal));
     }
-    // As upstream, the PVCs come first.
-    auto& volumes = *spec->mutable_volumes();
-    const int claims = std::min(volumes.size(), set.spec().volumeclaimtemplates_size());
-    std::rotate(volumes.begin(), volumes.end() - claims, volumes.end());
+    for (auto& volume : others)
+        if (!claims.contains(volume.name())) *spec->add_volumes() = std::move(volume);
     return pod;
 }
 
@@ -275,19 +273,20 @@ std::shared_ptr<Pod> with_identity(const Pod& pod, int ordinal) {
     return out;
 }
 
-std::vector<std::shared_ptr<PersistentVolumeClaim>> claims_of(const StatefulSet& set, int ordinal) {
-    std::vector<std::shared_ptr<PersistentVolumeClaim>> out;
-    for (const auto& from : set.spec().volumeclaimtemplates()) {
-        auto claim = api::copy(from);
-        auto* m = claim->mutable_metadata();
-        m->set_namespace_(set.metadata().namespace_());
-        m->set_name(from.metadata().name() + "-" + name_of(set, ordinal));
-        for (const auto& [key, value] : set.spec().selector().matchlabels())
-            (*m->mutable_labels())[key] = value;
-        claim->clear_status();
-        out.push_back(std::move(claim));
-    }
-    return out;
+std::string claim_name(const StatefulSet& set, const PersistentVolumeClaim& from, int ordinal) {
+    return from.metadata().name() + "-" + name_of(set, ordinal);
+}
+
+std::shared_ptr<PersistentVolumeClaim> claim_of(const StatefulSet& set,
+                                                const PersistentVolumeClaim& from, int ordinal) {
+    auto claim = api::copy(from);
+    auto* m = claim->mutable_metadata();
+    m->set_namespace_(set.metadata().namespace_());
+    m->set_name(claim_name(set, from, ordinal));
+    for (const auto& [key, value] : set.spec().selector().matchlabels())
+        (*m->mutable_labels())[key] = value;
+    claim->clear_status();
+    return claim;
 }
 
 std::shared_ptr<PersistentVolumeClaim> with_owner(const StatefulSet& set,
@@ -328,9 +327,9 @@ std::shared_ptr<PersistentVolumeClaim> retained(const StatefulView& view,
     const std::string& name = claim.metadata().name();
     int ordinal = 0;
     std::from_chars(&name[name.rfind('-') + 1], name.data() + name.size(), ordinal);
-    const auto has_name = [&](const auto& one) { return one->metadata().name() == name; };
+    const auto has_name = [&](const auto& one) { return claim_name(set, one, ordinal) == name; };
     const auto has_ordinal = [&](const PodPtr& pod) { return ordinal_of(set, *pod) == ordinal; };
-    if (std::ranges::none_of(claims_of(set, ordinal), has_name) ||
+    if (std::ranges::none_of(set.spec().volumeclaimtemplates(), has_name) ||
         std::ranges::any_of(view.pods, has_ordinal))
         return nullptr;
     auto next = api::copy(claim);

@@ -54,9 +54,11 @@ std::shared_ptr<api::core::Pod> stateful_pod(const api::apps::StatefulSet& set, 
                                              const std::string& revision);
 // The pod with the labels by which services and others find it; null when it has them.
 std::shared_ptr<api::core::Pod> with_identity(const api::core::Pod& pod, int ordinal);
-// What a pod of this number needs beside itself.
-std::vector<std::shared_ptr<api::core::PersistentVolumeClaim>> claims_of(
-    const api::apps::StatefulSet& set, int ordinal);
+// The PVC that the pod of this number gets from one of the set's templates, and its name.
+std::shared_ptr<api::core::PersistentVolumeClaim> claim_of(
+    const api::apps::StatefulSet& set, const api::core::PersistentVolumeClaim& from, int ordinal);
+std::string claim_name(const api::apps::StatefulSet& set,
+                       const api::core::PersistentVolumeClaim& from, int ordinal);
 
 // The claim with the owner that persistentVolumeClaimRetentionPolicy gives it, so that the garbage
 // collector deletes it in time; null when it has that, or is not the set's to give. `pod`: the one

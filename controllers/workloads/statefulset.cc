@@ -10,6 +10,7 @@
 #include "client/batch.h"
 #include "client/write_barrier.h"
 #include "controllers/patches.h"
+#include "controllers/workloads/copies.h"
 #include "controllers/workloads/owned_pods.h"
 #include "controllers/workloads/revisions.h"
 #include "controllers/workloads/stateful_plan.h"
@@ -186,11 +187,11 @@ base::Task<void> StatefulSets::prepare_claims(StatefulView view, StatefulStep* s
     if (view.set->spec().volumeclaimtemplates().empty()) co_return base::Status();
     base::Status out;
     std::vector<StatefulStep::New> ready;
+    const auto at_once = std::min<std::size_t>(api::kWritesAtOnce, copies_at_once(*view.set));
     for (std::size_t at = 0; at < step->create.size() && out;) {
         std::vector<base::Task<void>> batch;
         const std::size_t first = at;
-        for (const auto end = std::min(at + api::kWritesAtOnce, step->create.size()); at < end;
-             ++at)
+        for (const auto end = std::min(at + at_once, step->create.size()); at < end; ++at)
             batch.push_back(make_claims(view.set, step->create[at].ordinal, true));
         const auto results = co_await api::run_all(std::move(batch));
         for (std::size_t i = 0; i < results.size(); ++i)
@@ -207,14 +208,16 @@ base::Task<void> StatefulSets::prepare_claims(StatefulView view, StatefulStep* s
 
 base::Task<void> StatefulSets::make_claims(SetPtr set, int ordinal, bool for_new_pod) {
     const std::string pod = fmt::format("{}-{}", set->metadata().name(), ordinal);
-    for (auto& claim : claims_of(*set, ordinal)) {
-        const std::string name = claim->metadata().name();
-        const auto there = claims_.get_as<PersistentVolumeClaim>(api::key_of(*claim));
+    for (const auto& from : set->spec().volumeclaimtemplates()) {
+        const std::string name = claim_name(*set, from, ordinal);
+        const auto there =
+            claims_.get_as<PersistentVolumeClaim>(api::key_of(set->metadata().namespace_(), name));
         if (there != nullptr) {
             if (for_new_pod && (api::is_deleting(*there) || goes_with_another(*there, pod)))
                 co_return base::unavailable(fmt::format("pvc {} is being deleted", name));
             continue;
         }
+        auto claim = claim_of(*set, from, ordinal);
         const auto made = co_await client_->create<PersistentVolumeClaim>(std::move(claim));
         if (made) {
             events_.normal(*set, "SuccessfulCreate",
@@ -252,9 +255,9 @@ base::Task<void> StatefulSets::repair_one(SetPtr set, PodPtr pod) {
         auto patch = patch_with_labels(client_, api::resource_of<Pod>(), *next, {});
         CO_TRY_VOID(co_await std::move(patch));
     }
-    if (set->spec().volumeclaimtemplates().empty()) co_return base::Status();
-    for (const auto& claim : claims_of(*set, *ordinal)) {
-        const auto there = claims_.get_as<PersistentVolumeClaim>(api::key_of(*claim));
+    for (const auto& from : set->spec().volumeclaimtemplates()) {
+        const auto there = claims_.get_as<PersistentVolumeClaim>(
+            api::key_of(set->metadata().namespace_(), claim_name(*set, from, *ordinal)));
         auto next = there == nullptr ? nullptr : with_owner(*set, *there, *ordinal, pod.get());
         if (next != nullptr)
             CO_TRY_VOID(co_await client_->update<PersistentVolumeClaim>(std::move(next)));

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "base/quarantine.h"
 #include "hosts/lifecycle/role_channel.h"
 #include "hosts/put_at.h"
 
@@ -25,15 +26,9 @@ base::Task<bool> create_expiring(kvstore::Client* store, std::string key,
 
 // For "CONTROLLER: handling a change of OBJECT", the part without the controller. Otherwise "".
 std::string_view for_all_controllers(std::string_view activity) {
-    const std::size_t at = activity.find(": handling a change of ");
-    return at == activity.npos ? "" : activity.substr(at + 2);
-}
-
-// Not "indexing": controllers delete and detach what an index lacks.
-bool can_skip(std::string_view activity) {
-    return activity.starts_with("handling a change of ") ||
-           !for_all_controllers(activity).empty() || activity.starts_with("scheduling Pod ") ||
-           activity.find(": syncing ") != activity.npos;
+    const auto parsed = base::ObjectActivity::parse(activity);
+    if (!parsed || parsed->step != base::ObjectActivity::Step::kHandling) return "";
+    return parsed->controller.empty() ? "" : activity.substr(parsed->controller.size() + 2);
 }
 
 }  // namespace
@@ -43,7 +38,7 @@ base::Task<std::string> record_crash(kvstore::Client* store, RoleCrash crash) {
     CO_TRY(const bool is_first,
            co_await create_expiring(store, kCrashPrefix + role + crash.activity,
                                     std::chrono::minutes(10)));
-    if (is_first || !can_skip(crash.activity)) co_return std::string();
+    if (is_first || !base::ObjectActivity::parse(crash.activity)) co_return std::string();
     CO_TRY(const auto others, co_await read_quarantine(store, crash.role));
     if (others.size() >= kMaxQuarantined) co_return base::unavailable("the quarantine is full");
     const std::string wider(for_all_controllers(crash.activity));

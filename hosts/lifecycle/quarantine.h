@@ -20,9 +20,9 @@ struct RoleCrash {
     std::string activity;
 };
 
-// Returns the activity that is now in quarantine, or "". Only a controller's sync, the scheduling
-// of a pod, and an informer's handlers can be. An object that has crashed the handlers of two
-// controllers is hidden from all, since each further one would take two more crashes.
+// Returns the activity that is now in quarantine, or "". Only a base::ObjectActivity can be. An
+// object that has crashed the handlers of two controllers is hidden from all, since each further
+// one would take two more crashes.
 base::Task<std::string> record_crash(kvstore::Client* store, RoleCrash crash);
 
 // The role's quarantined activities, as this member knows them.

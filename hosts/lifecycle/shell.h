@@ -1,6 +1,8 @@
 #pragma once
 // For command lines that coxctl prints or runs.
 
+#include <fmt/format.h>
+
 #include <string>
 #include <string_view>
 
@@ -12,8 +14,13 @@ inline std::string shell_word(std::string_view text) {
         "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-+=.,:/@%";
     if (!text.empty() && text.find_first_not_of(kPlain) == text.npos) return std::string(text);
     std::string out = "'";
-    for (const char c : text)
-        out += c == '\'' ? "'\\''" : std::string(1, c);
+    for (const unsigned char c : text) {
+        // A terminal must not get control characters, and sh has no other escape for them.
+        if ((c < ' ' && c != '\n') || c == 0x7f)
+            out += fmt::format(R"sh('"$(printf '\{:03o}')"')sh", c);
+        else
+            out += c == '\'' ? "'\\''" : std::string(1, static_cast<char>(c));
+    }
     return out + "'";
 }
 

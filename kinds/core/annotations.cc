@@ -7,6 +7,7 @@
 #include <map>
 #include <set>
 
+#include "api/codec/bounded.h"
 #include "api/codec/json.h"
 #include "api/names.h"
 #include "base/ascii.h"
@@ -30,7 +31,7 @@ const std::string* annotation_of(const api::Labels& annotations, const std::stri
 void check_old_tolerations(const std::string& text, const Place& at) {
     constexpr const char* kKey = "scheduler.alpha.kubernetes.io/tolerations";
     google::protobuf::RepeatedPtrField<core::Toleration> tolerations;
-    const auto list = api::parse_json(text);
+    const auto list = api::parse_json(text, api::Budget());
     if (!list) return at.invalid(kKey, list.error().message);
     if (!list->is_array())
         return at.invalid(kKey, "json: cannot unmarshal into Go value of type []core.Toleration");

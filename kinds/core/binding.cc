@@ -3,6 +3,7 @@
 
 #include "api/names.h"
 #include "api/proto/core_v1_pod.pb.h"
+#include "api/ungated.h"
 #include "kinds/core/annotations.h"
 #include "kinds/core/core.h"
 #include "kinds/shared.h"
@@ -15,6 +16,7 @@ void check_binding(const api::core::Binding& binding, const Place& at) {
     const Place target = at / "target";
     const std::string& kind = binding.target().kind();
     if (!kind.empty() && kind != "Node") (target / "kind").not_supported(kind, {"Node", "<empty>"});
+    if (!binding.target().name().empty() && !api::has_change("BindingValidation")) return;
     (target / "name").needs(binding.target().name(), api::bad_dns1123_subdomain);
     const Place metadata = at / "metadata";
     check_annotation_keys(binding.metadata().annotations(), metadata / "annotations");

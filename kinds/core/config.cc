@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "api/codec/bounded.h"
 #include "api/codec/json.h"
 #include "api/names.h"
 #include "api/proto/core_v1_config.pb.h"
@@ -43,7 +44,7 @@ void check_registry_file(const Secret& secret, const char* key, const Place& dat
     const Place at = data.key(key);
     const auto entry = secret.data().find(key);
     if (entry == secret.data().end()) return at.required();
-    const auto value = api::parse_json(entry->second);
+    const auto value = api::parse_json(entry->second, api::Budget());
     if (!value)
         at.invalid("<secret contents redacted>", value.error().message);
     else if (!value->is_object() && !value->is_null())

@@ -7,6 +7,7 @@
 #include "api/names.h"
 #include "api/proto/core_v1_podspec.pb.h"
 #include "api/release.h"
+#include "api/ungated.h"
 #include "kinds/core/environment.h"
 #include "kinds/core/probes.h"
 #include "kinds/core/resources.h"
@@ -226,8 +227,7 @@ void check_init_container(const core::Container& c, const Place& at, const Check
     refuse(c.has_livenessprobe(), "livenessProbe");
     refuse(c.has_readinessprobe(), "readinessProbe");
     refuse(c.has_startupprobe(), "startupProbe");
-    // Upstream added this rule with the gate, but not behind it. Migrated workloads may break it.
-    if (!api::is_enabled("InPlacePodVerticalScalingInitContainers")) return;
+    if (!api::has_change("InitContainerResizePolicy")) return;
     for (int i = 0; i < c.resizepolicy_size(); ++i)
         if (c.resizepolicy(i).restartpolicy() == "RestartContainer")
             ((at / "resizePolicy")[i] / "restartPolicy")

@@ -5,6 +5,7 @@
 
 #include <algorithm>
 
+#include "api/codec/bounded.h"
 #include "api/codec/json.h"
 #include "api/field_errors.h"
 #include "api/names.h"
@@ -48,7 +49,7 @@ void check_annotations(const api::Labels& annotations, const Place& at) {
                             "scheduler.alpha.kubernetes.io/preferAvoidPods"}) {
         const auto found = annotations.find(key);
         if (found == annotations.end() || found->second.empty()) continue;
-        if (const auto value = api::parse_json(found->second); !value)
+        if (const auto value = api::parse_json(found->second, api::Budget()); !value)
             (std::string_view(key).ends_with("AvoidPods") ? at / "AvoidPods" : at)
                 .invalid(key, value.error().message);
     }

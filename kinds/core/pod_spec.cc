@@ -6,6 +6,7 @@
 #include "api/codec/json.h"
 #include "api/names.h"
 #include "api/proto/core_v1_pod.pb.h"
+#include "api/ungated.h"
 #include "kinds/addresses.h"
 #include "kinds/core/annotations.h"
 #include "kinds/core/containers.h"
@@ -215,7 +216,8 @@ void check_tolerations(const google::protobuf::RepeatedPtrField<core::Toleration
             if (!t.value().empty())
                 (one / "operator")
                     .invalid(t.value(), "value must be empty when `operator` is 'Exists'");
-        } else if (t.operator_() == "Lt" || t.operator_() == "Gt") {
+        } else if ((t.operator_() == "Lt" || t.operator_() == "Gt") &&
+                   api::has_change("TolerationOperatorsListed")) {
             // Upstream lists them, though their feature gate is off.
             (one / "operator").not_supported(t.operator_(), {"Equal", "Exists", "Lt", "Gt"});
         } else {

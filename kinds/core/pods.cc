@@ -197,7 +197,6 @@ BuiltIn pod_rules() {
     return {.facts = {.generation = true,
                       .lends_spec = true,
                       .returns_deleted = true,
-                      .bounds_spec = true,
                       .node_name_path = kNodeName},
             .prepare = typed<prepare_pod>,
             .prepare_update = typed<prepare_pod_update>,

@@ -99,7 +99,7 @@ base::Result<bool> run(const cel::Program& program, const std::string& driver,
                     {"capacity", by_domain(device.capacity(), driver)},
                     {"allowMultipleAllocations", device.allowmultipleallocations()}});
     const auto outcome = program.run({&self, 1}, kMaxCost);
-    *budget -= kDeviceCost + std::min(outcome.cost, kMaxCost);
+    *budget -= kDeviceCost + std::max(std::min(outcome.cost, kMaxCost), outcome.work);
     if (outcome.cancelled)
         return base::invalid_argument(
             "CEL runtime error: operation cancelled: actual cost limit exceeded");

@@ -144,7 +144,7 @@ void Application::own_what_was_there() {
     if (!exists_ || !managers_.entries().empty()) return;
     Author before = request_.author;
     before.manager = "before-first-apply";
-    before.subresource.clear();
+    if (before.subresource == "scale") before.subresource.clear();
     const Difference all = compare(request_.empty, request_.live, type_);
     managers_.of(before, "Update").fields = all.changed().difference(never_owned());
     *managers_.find(before, "Update")->head.mutable_time() = before.time;

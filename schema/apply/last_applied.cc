@@ -2,6 +2,7 @@
 
 #include <boost/json/parse.hpp>
 
+#include "api/codec/bounded.h"
 #include "api/codec/json.h"
 
 namespace api::apply {
@@ -35,7 +36,7 @@ std::vector<Conflict> without_last_applied(std::vector<Conflict> conflicts, cons
     json::value copy = live;
     const json::string* text = last_applied(annotations_of(&copy));
     if (text == nullptr) return conflicts;
-    const auto parsed = parse_json(*text);
+    const auto parsed = parse_json(*text, Budget());
     const json::value config = parsed ? *parsed : json::value();
     const auto* version =
         config.is_object() ? config.get_object().if_contains("apiVersion") : nullptr;

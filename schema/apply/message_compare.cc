@@ -6,6 +6,7 @@
 
 #include "api/codec/equal.h"
 #include "api/codec/json.h"
+#include "api/codec/server_json.h"
 #include "schema/apply/element.h"
 #include "schema/apply/message_layout.h"
 #include "schema/apply/message_types.h"
@@ -40,7 +41,7 @@ class Comparison {
 };
 
 boost::json::value closed_and_parsed(const std::string& open_object) {
-    auto value = parse_json(open_object + "}", 2 * kMaxJsonDepth);
+    auto value = parse_server_json(open_object + "}");
     CHECK(value.has_value(), "an object's own JSON is none: {}", value.error().message);
     return std::move(*value);
 }

@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "api/ungated.h"
 #include "schema/cel/convert.h"
 #include "schema/cel/evaluator.h"
 #include "schema/cel/functions.h"
@@ -80,6 +81,13 @@ void fold_membership(Expr& e) {
         e.overloads.push_back(&overload);
 }
 
+bool is_lists_extension(const Expr& e) {
+    constexpr std::string_view kNames[] = {"sort",     "sortBy",  "slice",      "flatten",
+                                           "distinct", "reverse", "lists.range"};
+    return (e.kind == ExprKind::kCall || e.kind == ExprKind::kLoop) &&
+           std::ranges::count(kNames, e.name) > 0;
+}
+
 class Checker {
   public:
     Checker(const std::vector<Variable>& variables, std::vector<std::string>* used, Issues* issues)
@@ -88,6 +96,9 @@ class Checker {
     const TypePtr& check(Expr& e) {
         e.type = type_of(e);
         if (count_nodes(*e.type) > kMaxTypeNodes) e.type = undeduced();
+        if (is_lists_extension(e) && !has_change("CELListsExtension"))
+            fail_if_strict(e.position,
+                           fmt::format("undeclared reference to '{}' (in container '')", e.name));
         if (issues_.empty()) {
             fold(e);
             if (e.kind == ExprKind::kCall && e.literal.is_error())

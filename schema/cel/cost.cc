@@ -5,6 +5,7 @@
 #include <optional>
 #include <set>
 
+#include "api/ungated.h"
 #include "schema/cel/checker.h"
 #include "schema/cel/functions.h"
 #include "schema/cel/parser.h"
@@ -123,6 +124,7 @@ std::optional<Estimate> estimate_string_call(const Expr& e, const Estimates& arg
     if (name == "strings.quote") return Estimate{read, add_costs(multiply_costs(size, 2), 2)};
     if (name == "contains") return Estimate{multiply_costs(read, scaled(last, kRead))};
     if (name == "startsWith" || name == "endsWith") return Estimate{scaled(last, kRead)};
+    if (name == "matches" && !e.member && !has_change("CELGlobalMatchesCost")) return Estimate{1};
     if (name == "matches" || name == "find" || name == "findAll")
         return Estimate{
             multiply_costs(scaled(add_costs(size, 1), kRead), scaled(args[1].size(), kPattern)),
@@ -182,6 +184,14 @@ std::optional<Estimate> estimate_list_call(const Expr& e, const Estimates& args)
     if (!name.starts_with("sets.")) return std::nullopt;
     const auto pairs = multiply_costs(size, args[1].size());
     return Estimate{add_costs(1, multiply_costs(pairs, name == "sets.equivalent" ? 2 : 1))};
+}
+
+// Nullopt if it costs one unit.
+std::optional<Estimate> estimate_call(const Expr& e, const Estimates& args) {
+    for (const auto family :
+         {estimate_operator, estimate_string_call, estimate_parsing, estimate_list_call})
+        if (const auto own = family(e, args)) return own;
+    return std::nullopt;
 }
 
 // A macro without its range. The constants are the costs of what cel-go expands it to.
@@ -318,9 +328,7 @@ class Estimator {
         if (e.name == "_?_:_")
             return mixed(add_costs(args[0].cost, std::max(args[1].cost, args[2].cost)),
                          std::max(args[1].size(), args[2].size()), args[1], args[2]);
-        for (const auto family :
-             {estimate_operator, estimate_string_call, estimate_parsing, estimate_list_call})
-            if (const auto own = family(e, args)) return plus(cost, *own);
+        if (const auto own = estimate_call(e, args)) return plus(cost, *own);
         Estimate out;
         if (e.name == "dyn") out = {0, args[0].known_size, {}, args[0].element, args[0].key};
         if (e.name == "_[_]" && e.args[0]->type->kind != Type::Kind::kOptional) {
@@ -344,6 +352,16 @@ std::uint64_t estimate_cost(std::string_view text, const std::vector<Variable>& 
     if (expr != nullptr) check(expr.get(), variables, &used, &issues);
     return issues.empty() ? Estimator(variables.size(), self, self_is_fallback).estimate(*expr).cost
                           : 0;
+}
+
+std::uint64_t actual_cost(const Expr& call, std::span<const Value> args) {
+    // The text within a list counts only as work.
+    static const Extent kElement, kList{.element = &kElement};
+    Estimates sizes;
+    sizes.reserve(args.size());
+    for (const Value& arg : args)
+        sizes.push_back({0, arg.size(), &kList});
+    return estimate_call(call, sizes).value_or(Estimate{1}).cost;
 }
 
 }  // namespace api::cel

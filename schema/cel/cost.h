@@ -32,4 +32,7 @@ std::uint64_t multiply_costs(std::uint64_t a, std::uint64_t b);
 std::uint64_t estimate_cost(std::string_view text, const std::vector<Variable>& variables,
                             const Extent& self, bool self_is_fallback = true);
 
+// The same formulas for one call, with the sizes of its actual arguments. Their own cost is extra.
+std::uint64_t actual_cost(const Expr& call, std::span<const Value> args);
+
 }  // namespace api::cel

@@ -4,6 +4,7 @@
 #include <limits>
 
 #include "schema/cel/convert.h"
+#include "schema/cel/cost.h"
 #include "schema/cel/functions.h"
 #include "schema/cel/program.h"
 
@@ -14,39 +15,56 @@ using Kind = Expr::Kind;
 
 // What making a list or a map costs, and a round of a loop beside its body: about cel-go's.
 constexpr std::int64_t kListCost = 10, kMapCost = 30, kRoundCost = 3;
-// Literals and logical operators are free, but so many in a row cost one unit.
+// Literals and logical operators are free, but so many in a row are one unit of work.
 constexpr int kFreeSteps = 8;
+// The work of one expression, for each unit of its cost limit.
+constexpr std::int64_t kWorkPerCost = 8;
+// The bytes in a unit of work. Comparing is much faster than parsing or copying.
+constexpr std::int64_t kReadBytes = 10, kComparedBytes = 256;
+constexpr std::int64_t kEndless = std::numeric_limits<std::int64_t>::max() / 4;
 
 Value no_overload() {
     return Value::error("no such overload");
 }
 
-// How much there is to look through: a unit for ten bytes, or for an element. A list may hold the
-// same list many times over, so it stops counting above `most`.
-std::int64_t weight(const Value& v, std::int64_t most) {
-    if (v.as<Value::Text>() != nullptr) return static_cast<std::int64_t>(v.text().size() / 10);
-    if (const auto* bytes = v.as<Value::Bytes>())
-        return static_cast<std::int64_t>(bytes->bytes->size() / 10);
+// How much there is to look through: a unit for `unit` bytes, or for an element. A list may hold
+// the same list many times over, so it is kEndless above `most`.
+std::int64_t weight(const Value& v, std::int64_t most, std::int64_t unit = kReadBytes) {
+    if (v.as<Value::Text>() != nullptr) return std::ssize(v.text()) / unit;
+    if (const auto* bytes = v.as<Value::Bytes>()) return std::ssize(*bytes->bytes) / unit;
     if (const auto* optional = v.as<Value::Optional>())
-        return optional->value ? weight(*optional->value, most) : 0;
+        return optional->value ? weight(*optional->value, most, unit) : 0;
     std::int64_t out = 0;
     if (const List* list = v.list())
         for (std::size_t i = 0; i < list->size() && out <= most; ++i)
-            out += 1 + weight(list->at(i), most - out - 1);
+            out += 1 + weight(list->at(i), most - out - 1, unit);
     if (const Map* map = v.map())
         for (std::size_t i = 0; i < map->size() && out <= most; ++i) {
             const auto value = map->find(map->key(i));
-            out += 1 + (value ? weight(*value, most - out - 1) : 0);
+            out += 1 + (value ? weight(*value, most - out - 1, unit) : 0);
         }
-    return out;
+    return out > most ? kEndless : out;
 }
 
 // The weight of the lighter one, found in time that does not depend on the heavier one.
 std::int64_t lesser_weight(const Value& a, const Value& b, std::int64_t most) {
     for (std::int64_t bound = 16;; bound *= 4) {
-        const std::int64_t lesser = std::min(weight(a, bound), weight(b, bound));
+        const std::int64_t lesser =
+            std::min(weight(a, bound, kComparedBytes), weight(b, bound, kComparedBytes));
         if (lesser <= bound || bound > most) return lesser;
     }
+}
+
+// A tenth of the lesser size. To the estimate, numbers and objects have none.
+std::int64_t equality_cost(const Value& a, const Value& b) {
+    const auto has_size = [](const Value& v) {
+        return v.as<Value::Bytes>() != nullptr || v.list() != nullptr ||
+               (v.map() != nullptr && !v.map()->is_object());
+    };
+    std::size_t size = has_size(a) && has_size(b) ? std::min(a.size(), b.size()) : 0;
+    if (a.as<Value::Text>() != nullptr && b.as<Value::Text>() != nullptr)
+        size = (a.text().size() < b.text().size() ? a : b).size();
+    return static_cast<std::int64_t>((size + 9) / 10);
 }
 
 // What a function has allocated for its result.
@@ -55,29 +73,37 @@ std::size_t bytes_of(const Value& v) {
     return v.list() != nullptr ? v.list()->size() * sizeof(Value) : 0;
 }
 
-std::int64_t call_cost(const Overload& overload, std::span<const Value> args, bool compiled,
+std::int64_t times(std::int64_t a, std::int64_t b) {
+    return static_cast<std::int64_t>(std::min<std::uint64_t>(multiply_costs(a, b), kEndless));
+}
+
+// Whether it only compares the elements of its last argument with others.
+bool is_search(const Expr& call, std::span<const Value> args) {
+    return (call.name == "@in" && args[1].list() != nullptr) || call.name == "distinct" ||
+           call.name.starts_with("sets.");
+}
+
+std::int64_t call_work(const Expr& call, const Overload& overload, std::span<const Value> args,
                        std::int64_t most) {
     constexpr std::int64_t kCompile = 100;
     std::int64_t texts = 1, sum = 1, product = 1;
-    if (overload.cost == Cost::kUnit) return 1;
-    if (overload.cost == Cost::kPrefix) return 1 + weight(args[1], most);
-    if (overload.cost == Cost::kAccess) return 350'000;
     if (overload.cost == Cost::kNumber)
-        return std::max<std::int64_t>(1, *args[0].as<std::int64_t>());
+        return std::clamp<std::int64_t>(*args[0].as<std::int64_t>(), 1, kEndless);
+    if (is_search(call, args))
+        return times(call.name == "@in" ? 1 : 1 + static_cast<std::int64_t>(args[0].size()),
+                     1 + weight(args.back(), most, kComparedBytes)) +
+               weight(args[0], most);
     for (const auto& arg : args)
         if (arg.as<Value::Text>() != nullptr) texts += weight(arg, most);
     if (overload.cost == Cost::kConstant) return texts;
     for (const auto& arg : args) {
         const std::int64_t w = weight(arg, most);
+        if (w == kEndless) return w;
         sum += w;
-        if (__builtin_mul_overflow(product, 1 + w, &product))
-            return std::numeric_limits<std::int64_t>::max() / 2;
+        product = times(product, 1 + w);
     }
     if (overload.cost == Cost::kLinear) return sum;
-    if (overload.cost == Cost::kRegex)
-        return std::min(product, std::numeric_limits<std::int64_t>::max() / 2) +
-               (compiled ? 0 : kCompile);
-    return args.size() == 1 && product < (std::int64_t{1} << 31) ? product * product : product;
+    return product + (overload.cost == Cost::kRegex && !call.regex ? kCompile : 0);
 }
 
 // Whether a value is of the kind that a signature asks for.
@@ -131,11 +157,35 @@ const Value* inside(const Value& v) {
 
 }  // namespace
 
-bool Evaluator::spend(std::int64_t cost) {
-    if (cost == 0 && ++free_steps_ == kFreeSteps) cost = 1;
-    if (cost > 0) free_steps_ = 0;
-    cost_ = cost > limit_ - cost_ ? limit_ + 1 : cost_ + cost;
-    return cost_ <= limit_;
+bool Evaluator::spend(std::int64_t cost, std::int64_t work) {
+    if (work == 0 && ++free_steps_ == kFreeSteps) work = 1;
+    if (work > 0) free_steps_ = 0;
+    cost_ = std::min(cost_ + cost, limit_ + 1);
+    work_ = std::min(work_ + work, (kWorkPerCost * limit_) + 1);
+    if (work_ > kWorkPerCost * limit_) cancel_as_overworked();
+    return !cancelled();
+}
+
+void Evaluator::cancel_as_overworked() {
+    if (!cancelled()) is_overworked_ = true;
+    cost_ = limit_ + 1;
+}
+
+bool Evaluator::spend_on_call(const Expr& e, const Overload& overload,
+                              std::span<const Value> args) {
+    if (overload.cost == Cost::kUnit) return spend(1);
+    if (overload.cost == Cost::kAccess) return spend(350'000);
+    if (overload.cost == Cost::kPrefix)
+        return spend(static_cast<std::int64_t>((args[1].size() + 9) / 10));
+    const std::int64_t work = call_work(e, overload, args, limit_);
+    if (work == 1) return spend(1);
+    const auto cost = std::min<std::uint64_t>(work, actual_cost(e, args));
+    if (!spend(static_cast<std::int64_t>(cost), work)) return false;
+    const Type::Kind result = overload.result->kind;
+    if (result != Type::Kind::kBool && result != Type::Kind::kInt && !is_search(e, args))
+        built_ += work;
+    if (built_ > limit_) cancel_as_overworked();
+    return !cancelled();
 }
 
 Value Evaluator::run(const Expr& e) {
@@ -202,7 +252,7 @@ Value Evaluator::call(const Expr& e) {
         if (args.back().is_error()) return args.back();
     }
     if (e.name == "_==_" || e.name == "_!=_") {
-        if (!spend(1 + lesser_weight(args[0], args[1], limit_ - cost_)))
+        if (!spend(equality_cost(args[0], args[1]), 1 + lesser_weight(args[0], args[1], limit_)))
             return Value::error("operation cancelled: actual cost limit exceeded");
         if (e.name == "_==_" && args[0].opaque() != nullptr && !args[1].is_null() &&
             !is_of(args[1], *args[0].type()))
@@ -252,16 +302,16 @@ Value Evaluator::dispatch(const Expr& e, std::span<const Value> args) {
             all = is_of(args[i], *overload->params[i]) ||
                   (i == 1 && e.name.starts_with("_[") && args[i].is_number());
         if (!all) continue;
-        if (!spend(call_cost(*overload, args, e.regex.has_value(), limit_ - cost_)))
+        if (!spend_on_call(e, *overload, args))
             return Value::error("operation cancelled: actual cost limit exceeded");
         if (e.regex && e.name == "find") return std::string(e.regex->find(args[0].text()));
         if (e.regex) return e.regex->matches(args[0].text());
         Value out = overload->run(args);
-        // The cost limit bounds the results of the other functions.
+        // built_ bounds the results of the other functions.
         const bool may_multiply =
             overload->cost == Cost::kProduct || overload->cost == Cost::kRegex;
         if (!may_multiply || budget_.draw_bytes(bytes_of(out))) return out;
-        cost_ = limit_ + 1;
+        cancel_as_overworked();
         return Value::error("operation cancelled: " + budget_.reason());
     }
     return no_overload();

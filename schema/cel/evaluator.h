@@ -16,16 +16,22 @@ class Evaluator {
   public:
     Evaluator(std::span<const Value> variables, std::int64_t cost_limit)
         : frame_(variables.begin(), variables.end()),
-          limit_(std::min(cost_limit, std::numeric_limits<std::int64_t>::max() - 1)) {}
+          limit_(std::min(cost_limit, std::numeric_limits<std::int64_t>::max() / 64)) {}
 
     Value run(const Expr& e);
     std::int64_t cost() const { return cost_; }
     // The limit was passed: the answer is an error and means nothing.
     bool cancelled() const { return cost_ > limit_; }
+    // See Program::Outcome.
+    std::int64_t work() const { return work_; }
+    bool is_overworked() const { return is_overworked_; }
 
   private:
     // False when that is more than is left.
-    bool spend(std::int64_t cost);
+    bool spend(std::int64_t cost) { return spend(cost, cost); }
+    bool spend(std::int64_t cost, std::int64_t work);
+    bool spend_on_call(const Expr& e, const Overload& overload, std::span<const Value> args);
+    void cancel_as_overworked();
     Value select(const Expr& e);
     Value field(const Value& target, const Expr& e);
     Value call(const Expr& e);
@@ -51,6 +57,9 @@ class Evaluator {
     std::vector<Value> frame_;  // variables by their slots
     std::int64_t limit_;
     std::int64_t cost_ = 0;
+    std::int64_t work_ = 0;
+    std::int64_t built_ = 0;  // the work of the calls that allocate their results
+    bool is_overworked_ = false;
     int free_steps_ = 0;  // since the last one that had a cost
     Budget budget_;  // for the results of functions
 };

@@ -31,7 +31,8 @@ bool Program::uses(std::string_view variable) const {
 Program::Outcome Program::run(std::span<const Value> values, std::int64_t cost_limit) const {
     Evaluator evaluator(values, cost_limit);
     Value value = evaluator.run(*expr_);
-    return {std::move(value), evaluator.cost(), evaluator.cancelled()};
+    return {std::move(value), evaluator.cost(), evaluator.cancelled(), evaluator.work(),
+            evaluator.is_overworked()};
 }
 
 }  // namespace api::cel

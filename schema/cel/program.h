@@ -24,6 +24,9 @@ struct Variable {
 // Declared as the last variable, this enables cel.bind(). It needs no value.
 Variable bind_macro();
 
+// The work that all expressions of one object or policy may do, for each unit of their cost budget.
+inline constexpr std::int64_t kTotalWorkPerCost = 2;
+
 class Program {
   public:
     // InvalidArgument with all that is wrong, as cel-go tells it ("ERROR: <input>:1:6: …").
@@ -39,8 +42,12 @@ class Program {
 
     struct Outcome {
         Value value;  // or an error
-        std::int64_t cost = 0;
-        bool cancelled = false;  // it cost more than allowed
+        std::int64_t cost = 0;   // in upstream's units, and at most what upstream charges
+        bool cancelled = false;  // it has exceeded a limit, and `cost` is above the one given
+        // About the elements that it has visited. Upstream's cost leaves out much of that, such as
+        // the content of compared objects, and relies on a deadline instead.
+        std::int64_t work = 0;
+        bool is_overworked = false;  // it was cancelled by a limit that upstream does not have
     };
     // `values`: of the variables, in their order. What they refer to must live as long as the
     // outcome.

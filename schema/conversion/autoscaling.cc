@@ -3,6 +3,7 @@
 // annotation that cannot be read counts as none.
 #include <boost/json.hpp>
 
+#include "api/codec/bounded.h"
 #include "api/codec/json.h"
 #include "schema/conversion/pairs.h"
 
@@ -259,9 +260,8 @@ template <class T>
 std::vector<T> read_annotation(const Annotations& annotations, const char* key) {
     const auto it = annotations.find(key);
     if (it == annotations.end()) return {};
-    boost::system::error_code ec;
-    const auto json = boost::json::parse(it->second, ec);
-    if (ec || !json.is_array()) return {};
+    const auto json = parse_json(it->second, Budget()).value_or(nullptr);
+    if (!json.is_array()) return {};
     std::vector<T> out;
     for (const auto& value : json.get_array())
         if (!from_value(value, &out.emplace_back())) return {};
@@ -350,7 +350,8 @@ void convert(const v1::HorizontalPodAutoscaler& from, v2::HorizontalPodAutoscale
     }
     if (const auto it = annotations.find(kBehavior); it != annotations.end()) {
         v2::HorizontalPodAutoscalerBehavior behavior;
-        if (from_json(it->second, &behavior)) *to->mutable_spec()->mutable_behavior() = behavior;
+        if (from_json(it->second, &behavior, Budget()))
+            *to->mutable_spec()->mutable_behavior() = behavior;
     }
     for (const auto& metric : read_annotation<v1::MetricStatus>(annotations, kCurrentMetrics))
         *to->mutable_status()->add_currentmetrics() = to_v2(metric);

@@ -9,6 +9,7 @@
 #include <map>
 #include <vector>
 
+#include "api/codec/server_json.h"
 #include "api/scheme.h"
 #include "base/check.h"
 
@@ -70,7 +71,7 @@ void annotate(std::string_view name, Dialect dialect, boost::json::value* schema
         auto* found = schema->find_pointer(pointer, missing);
         CHECK(found != nullptr, "{} has no {}", name, pointer);
         auto& target = found->get_object();
-        const boost::json::value value = boost::json::parse(text);
+        const boost::json::value value = parse_server_json(text).value();
         if (keyword == "default" && !value.is_object() && value != "" && value != 0 &&
             value != false)
             target["description"] = fmt::format(

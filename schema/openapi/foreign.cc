@@ -2,7 +2,7 @@
 
 #include <vector>
 
-#include "api/codec/json.h"
+#include "api/codec/bounded.h"
 
 namespace api {
 namespace {
@@ -38,7 +38,8 @@ void for_references(json::value& value, const Visit& visit) {
 }  // namespace
 
 base::Result<ForeignApi> read_foreign_api(std::string_view text, std::string_view prefix) {
-    TRY(const json::value document, parse_json(text));
+    TRY(const json::value document, parse_json(text, response_budget()));
+    Budget copies;
     const auto* paths = target_of("#/paths", document);
     if (paths == nullptr) return base::invalid_argument("the OpenAPI document has no paths");
     std::vector<std::string> needed;
@@ -47,12 +48,14 @@ base::Result<ForeignApi> read_foreign_api(std::string_view text, std::string_vie
     };
     const auto write_out = [&](const std::string& reference, json::value* at) {
         const auto* target = target_of(reference, document);
-        if (target != nullptr && !reference.starts_with(kDefinitions)) *at = *target;
+        if (target != nullptr && !reference.starts_with(kDefinitions) && copies.draw_value(*target))
+            *at = *target;
     };
     ForeignApi out;
     for (const auto& [path, item] : paths->get_object()) {
         if (!path.starts_with(prefix)) continue;
         for_references(out.paths[path] = item, write_out);
+        if (copies.exceeded()) return copies.error();
         for_references(out.paths[path], need);
     }
     while (!needed.empty()) {

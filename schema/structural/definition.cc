@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <set>
 
+#include "api/ungated.h"
 #include "base/ascii.h"
 #include "schema/cel/formats.h"
 #include "schema/structural/definition_checks.h"
@@ -17,6 +18,7 @@ std::vector<std::string> unchecked_formats(const Definition& definition) {
     std::vector<std::string> out;
     for (const auto& version : definition.spec().versions())
         any_schema(version.schema().openapiv3schema(), [&](const Props& s) {
+            if (s.type() != "string" && !has_change("CRDNumericFormats")) return false;
             if (!s.format().empty() && !is_checked_format(s.type(), s.format()))
                 out.push_back(fmt::format("unrecognized format \"{}\"", s.format()));
             return false;
@@ -26,6 +28,7 @@ std::vector<std::string> unchecked_formats(const Definition& definition) {
 
 std::set<std::string> sets_of_compounds(const Definition& definition) {
     std::set<std::string> out;
+    if (!has_change("CRDSetWarning")) return out;
     for (const auto& version : definition.spec().versions())
         any_schema(version.schema().openapiv3schema(), [&](const Props& s) {
             const std::string& type = s.items().schema().type();

@@ -6,6 +6,7 @@
 #include <cmath>
 #include <limits>
 
+#include "api/codec/bounded.h"
 #include "api/codec/json.h"
 #include "api/proto/apiextensions_v1.pb.h"
 #include "api/proto/meta_v1.pb.h"
@@ -174,7 +175,7 @@ std::string_view type_names(const Node& node) {
 }
 
 json::value parse_raw(std::string_view text) {
-    auto out = parse_json(text);
+    auto out = parse_json(text, response_budget());
     return out ? std::move(*out) : json::value();
 }
 

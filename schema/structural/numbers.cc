@@ -4,6 +4,8 @@
 
 #include <cmath>
 
+#include "api/ungated.h"
+
 namespace api::structural {
 
 namespace json = boost::json;
@@ -43,18 +45,18 @@ class Checker {
     // The value itself and the schema's own numbers must be what type and format say.
     bool check_range(double v, std::string_view what) {
         const bool integer = node_.type == Node::Type::kInteger;
-        const bool int32 = node_.format == "int32";
+        const std::string named = has_change("CRDNumericFormats") ? node_.format : "";
+        const bool int32 = named == "int32";
         const double limit = int32 ? 2147483648.0 : 9223372036854775808.0;
         // What is rounded to the greatest float still fits.
         constexpr double kGreatestFloat = 3.4028235677973366e38;
         bool fits = true;
         if (integer)
             fits = v == std::trunc(v) && v >= -limit && (v < limit || (integer_ && !int32));
-        else if (node_.format == "float")
+        else if (named == "float")
             fits = std::abs(v) < kGreatestFloat;
         if (fits) return true;
-        const std::string format =
-            node_.format.empty() ? "(default format)" : "with format " + node_.format;
+        const std::string format = named.empty() ? "(default format)" : "with format " + named;
         faults_.push_back({fmt::format("{} value must be of type {} {}", what,
                                        integer ? "integer" : "number", format),
                            true});

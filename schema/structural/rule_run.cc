@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <boost/json.hpp>
 
 #include "api/field_errors.h"
@@ -46,6 +47,14 @@ struct Place {
     }
 };
 
+bool changes_only_metadata(const Place& root) {
+    return root.old_object != nullptr && root.object->size() == root.old_object->size() &&
+           std::ranges::all_of(*root.object, [&](const auto& field) {
+               const json::value* old = root.old_object->if_contains(field.key());
+               return field.key() == "metadata" || (old != nullptr && *old == field.value());
+           });
+}
+
 class Runner {
   public:
     Runner(std::string prefix, FieldErrors* errors)
@@ -54,6 +63,7 @@ class Runner {
     // `parent` is the nearest place around that had an old value.
     void run(const Place& place, const Place& parent, const Path& at) {
         if (!place.node->any_rules || stopped_) return;
+        if (at.is_root()) root_ = place;
         if (place.value != nullptr && place.value->is_null()) return;
         for (const auto& rule : place.node->rules)
             if (!stopped_) run_rule(rule, place, parent, at);
@@ -107,8 +117,14 @@ class Runner {
         else if (rule.uses_old)
             variables[1] = place.before();
         const auto outcome = rule.program->run(variables, kCallLimit);
-        budget_ -= outcome.cost;
-        if (budget_ < 0) {
+        work_left_ -= outcome.work;
+        if (!outcome.is_overworked) budget_ -= outcome.cost;
+        // Limits that upstream lacks must not freeze an object that was accepted.
+        if (outcome.is_overworked || work_left_ < 0) {
+            stopped_ = changes_only_metadata(root_);
+            if (stopped_ || (work_left_ >= 0 && place.is_same())) return;
+        }
+        if (budget_ < 0 || work_left_ < 0) {
             stopped_ = true;
             return fault(
                 place, at,
@@ -146,6 +162,7 @@ class Runner {
         if (!rule.message_program) return rule.message;
         const auto outcome = rule.message_program->run(variables, kCallLimit);
         budget_ -= outcome.cost;
+        work_left_ -= outcome.work;
         if (outcome.value.as<Value::Text>() == nullptr) return rule.message;
         constexpr auto kBlanks = " \t\r\n\v\f";
         std::string_view text = outcome.value.text();
@@ -175,6 +192,8 @@ class Runner {
     std::string prefix_;
     FieldErrors& errors_;
     std::int64_t budget_ = kBudget;
+    std::int64_t work_left_ = kBudget * cel::kTotalWorkPerCost;
+    Place root_;
     bool stopped_ = false;
 };
 

@@ -6,3 +6,4 @@ api_test = executable('api_test', joined ? run_command(join, sources, check: tru
   cpp_args: ['-DSOURCE_ROOT="@0@"'.format(meson.project_source_root())],
   dependencies: [api_dep, dep_gtest])
 test('api', api_test, suite: 'unit', protocol: 'gtest', timeout: 120)
+test('api budgets', find_program('check_budgets.py'), suite: 'unit')

@@ -39,10 +39,10 @@ constexpr auto kWidgetPatches = std::to_array<const char*>({
 
 // The fields of stored objects. Some are invalid, as they may be after a change of the CRD.
 constexpr auto kStoredFields = std::to_array<const char*>({
-    R"("spec":{"size":1,"mode":"m","free":{"a":{"spec":"\"},"}}})",
-    R"("spec":{"size":1,"mode":"m"},"note":"o","status":{"size":1,"mode":"m"})",
-    R"("spec":{"size":9,"mode":"m","tags":["a","a"]})",
-    R"("note":"o","spec":{"size":1,"mode":"m"})",
+    R"("spec":{"free":{"a":{"spec":"\"},"}},"mode":"m","size":1})",
+    R"("spec":{"mode":"m","size":1},"status":{"mode":"m","size":1})",
+    R"("spec":{"mode":"m","size":9,"tags":["a","a"]})",
+    R"("note":"o","spec":{"mode":"m","size":1})",
 });
 
 class SettledSpecs : public RegistryTest {
@@ -69,6 +69,15 @@ class SettledSpecs : public RegistryTest {
                                            std::string_view rule) {
         table->set(definition_at(is_newer ? 1'000'000 : 1, kPart, rule));
         return *table->find("example.com", "v1", "widgets");
+    }
+
+    void store_definition(std::int64_t generation) {
+        const auto crd = definition_at(0, kPart, "");
+        crd->mutable_metadata()->clear_resourceversion();
+        crd->mutable_metadata()->set_generation(generation);
+        const auto& crds = api::resource_of<api::apiextensions::CustomResourceDefinition>();
+        store_.set(crds.storage_key("", "widgets.example.com"),
+                   kinds::rules_of(crds).encode(crds, *crd));
     }
 
     void store(const char* fields) {
@@ -115,6 +124,7 @@ class SettledSpecs : public RegistryTest {
 };
 
 TEST_F(SettledSpecs, GiveTheBytesAndErrorsOfWholeObjects) {
+    store_definition(0);
     // A stub would pass this rule.
     for (const char* rule : {"", R"j("x-kubernetes-validations":[{"rule":
             "!has(self.status) || !has(self.spec.size) || self.status.size <= self.spec.size"}],)j"}) {
@@ -132,39 +142,30 @@ TEST_F(SettledSpecs, GiveTheBytesAndErrorsOfWholeObjects) {
 }
 
 // This server still has the CRD's previous revision.
-TEST_F(SettledSpecs, AWriteThatOverlapsAChangeOfTheCrdIsStoredByTheNewSchema) {
+TEST_F(SettledSpecs, AWriteThatOverlapsAChangeOfTheCrdStoresNothing) {
     api::CustomResources table;
     const auto& widgets = define(&table, false, "");
-    const auto changed =
-        definition_at(0, R"("type":"object","properties":{"size":{"type":"integer"},
-                                            "tier":{"type":"string","default":"t"}})",
-                      "");
-    changed->mutable_metadata()->clear_resourceversion();
-    const auto& crds = api::resource_of<api::apiextensions::CustomResourceDefinition>();
-    store_.set(crds.storage_key("", "widgets.example.com"),
-               kinds::rules_of(crds).encode(crds, *changed));
-    constexpr const char* kCompleted = R"("spec":{"size":1,"tier":"t"})";
+    store_definition(2);
+    constexpr const char* kChanged = "the CRD changed during the request";
 
     auto widget = std::make_unique<coxswain::api::CustomObject>();
     widget->mutable_metadata()->set_name("x");
     widget->set_fields(R"({"spec":{"size":1}})");
-    EXPECT_TRUE(run(registry_.create(widgets, "n", std::move(widget), {})));
-    EXPECT_HAS(store_.keys().at(kKey).value(), kCompleted);
+    EXPECT_HAS(told(run(registry_.create(widgets, "n", std::move(widget), {}))), kChanged);
+    EXPECT_FALSE(holds(kKey));
 
+    store(kStoredFields[0]);
+    const std::string before = store_.keys().at(kKey).value();
     for (const char* subresource : {"", "status"}) {
-        store(kStoredFields[0]);
         const auto patch =
             patch_with(widgets, api::PatchType::kMerge,
                        R"({"metadata":{"labels":{"a":"b"}},"status":{"size":2}})", nullptr);
-        EXPECT_TRUE(run(registry_.update(widgets, "n", "x", subresource, patch, {})));
-        EXPECT_HAS(store_.keys().at(kKey).value(), kCompleted);
+        EXPECT_HAS(told(run(registry_.update(widgets, "n", "x", subresource, patch, {}))),
+                   kChanged);
     }
-
-    store(kStoredFields[0]);
-    EXPECT_TRUE(run(
+    EXPECT_FALSE(run(
         registry_.remove(widgets, "n", "x", {.options = {.propagation_policy = "Orphan"}}, {})));
-    EXPECT_HAS(store_.keys().at(kKey).value(), kCompleted);
-    EXPECT_HAS(store_.keys().at(kKey).value(), "deletionTimestamp");
+    EXPECT_EQ(store_.keys().at(kKey).value(), before);
 }
 
 }  // namespace

@@ -7,7 +7,8 @@ import sys
 import time
 
 from definitions import DEFINITIONS, Definitions
-from differences import Differences
+from differences import Differences, between
+from raw_json import raw_fields, shuffled
 from servers import Servers, ask_and_wait, serves
 from harness import SOURCE
 from traffic import Traffic
@@ -24,14 +25,28 @@ class Session:
         self.dice = random.Random(seed)
         self.definitions = Definitions(self.dice, f"c{seed}.example.com")
         self.asked = 0
+        self.order, self.revisions = random.Random(seed), set()
 
     def ask(self, request, **context):
         """Upstream's answer, and whether ours is the same."""
+        request = shuffled(request, self.order)
         upstream, ours = (ask_and_wait(api, request) for api in self.servers.both())
         self.asked += 1
         if self.log:
             print(json.dumps({"request": request, "upstream": upstream}, ensure_ascii=False), file=self.log)
+        if upstream["status"] in (200, 201) and DEFINITIONS not in request["path"]:
+            stored = [self.stored_form(api) for api in self.servers.both()]
+            if request["method"] in ("POST", "PUT", "PATCH") and not between(upstream, ours):
+                upstream, ours = upstream | stored[0], ours | stored[1]
         return upstream, not self.differences.add(request, upstream, ours, {"seed": self.seed, **context})
+
+    def stored_form(self, api) -> dict:
+        """Of the object in the server's last response: its fields' bytes, and whether its revision is new."""
+        raw = raw_fields(api.last_text)
+        revision = api.name, json.loads(raw.pop("metadata", "{}")).get("resourceVersion")
+        is_new = revision not in self.revisions
+        self.revisions.add(revision)
+        return {"raw": raw, "new revision": is_new}
 
     def run(self):
         definition = self.definitions.right()

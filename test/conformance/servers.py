@@ -92,6 +92,7 @@ class Api:
             headers["Content-Type"] = request.get("type", "application/json")
             body = self.fill_in(body if isinstance(body, str) else json.dumps(body), path).encode()
         status, got, said = self.send(request["method"], self.fill_in(path, path), headers, body)
+        self.last_text = said.decode(errors="replace")
         try:
             said = json.loads(said)
         except ValueError:

@@ -80,6 +80,12 @@ std::chrono::microseconds time_allowed(const net::Request& request, std::int64_t
     return (kFixedTime + (kTimePerByte * size)) * (is_crd ? 4 : 1);
 }
 
+// A Pod has twice the budget of other objects.
+std::int64_t bytes_allowed(const net::Request& request, std::int64_t size) {
+    const bool is_pod = request.path().find("/pods") != std::string_view::npos;
+    return (kFixedBytes * (is_pod ? 2 : 1)) + (kBytesPerByte * size);
+}
+
 void print(const net::Request& request) {
     fmt::print(stderr, "{} {:.200} as {:.40} ({} bytes)\n  {} {:?}\n", request.method,
                request.target, request.headers.get("authorization"), size_of(request),
@@ -100,7 +106,7 @@ void run(std::string_view input) {
             if (fixture.verbose) print(request);
             size += size_of(request);
             const auto began = base::thread_cpu_time();
-            bytes_left = kFixedBytes + (kBytesPerByte * size);
+            bytes_left = bytes_allowed(request, size);
             const int status = fixture.server.send(request);
             bytes_left = kUnlimited;
             const std::chrono::duration<double> used = base::thread_cpu_time() - began;

@@ -10,13 +10,16 @@ import shutil
 import urllib.parse
 
 from configured_api import NS, RBAC, ConfiguredApi
-from harness import COXSWAIN, contains, equal, main, scratch
+from harness import COXSWAIN, contains, equal, eventually, main, scratch
 from host_cluster import ROOT, Node, replaced, start
 
 api = ConfiguredApi("emulation", "--emulated-version=1.34")
 CONTAINER = {"name": "a", "image": "a"}
 LABELS = {"a": "b"}
 OCTAL = {"hostAliases": [{"ip": "010.0.0.1", "hostnames": ["a"]}]}
+CRDS = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions"
+AS_NUMBER = {"type": "integer", "format": "int32", "maximum": 2**32 - 1}
+PEER = {"apiVersion": "a.test/v1", "kind": "Peers", "metadata": {"name": "old"}, "spec": 64512}
 
 
 def pod(container=(), **spec):
@@ -90,10 +93,58 @@ def each_feature_appears_in_its_release():
         version = api.expect(200, "GET", "/version")
         equal(
             [int(version[key]) for key in ("minor", "emulationMinor", "minCompatibilityMinor")],
-            [37, minor, max(34, minor - 1)],
+            [37 if "KUBE_APISERVER" in os.environ else minor, minor, max(34, minor - 1)],
         )
         for since, seen in observe().items():
             equal(seen, [since <= minor] * len(seen), f"the features of 1.{since} in 1.{minor}")
+
+
+def crd(spec: dict, plural: str = "peers") -> dict:
+    schema = {"openAPIV3Schema": {"type": "object", "properties": {"spec": spec}}}
+    versions = [{"name": "v1", "served": True, "storage": True, "schema": schema}]
+    return {
+        "group": "a.test",
+        "scope": "Cluster",
+        "names": {"plural": plural, "kind": plural.title()},
+        "versions": versions,
+    }
+
+
+def ungated_changes_begin_in_their_release() -> None:
+    """Upstream's emulation has them in every version, so only its release 1.34 can confirm the first round."""
+
+    def ruled(rule: str, plural: str = "rules") -> dict:
+        spec = crd({"type": "string", "maxLength": 300, "x-kubernetes-validations": [{"rule": rule}]}, plural)
+        return {"metadata": {"name": plural + ".a.test"}, "spec": spec}
+
+    def tries(path: str, body: dict, method: str = "POST") -> dict:
+        kind = "application/merge-patch+json" if method == "PATCH" else "application/json"
+        return api.ask({"method": method, "path": path + "?dryRun=All", "body": body, "type": kind})
+
+    jobs, job = "/apis/batch/v1/namespaces/default/jobs", "j" * 61
+    indexed = {"completionMode": "Indexed", "completions": 1, "template": {"spec": pod(restartPolicy="Never")}}
+    api.expect(201, "POST", jobs, {"metadata": {"name": job}, "spec": indexed})
+    api.expect(201, "POST", NS + "/pods", {"metadata": {"name": "unbound"}, "spec": pod()})
+    api.expect(201, "POST", CRDS, {"metadata": {"name": "peers.a.test"}, "spec": crd(AS_NUMBER)})
+    for minor in range(34, 38):
+        api.configure(f"--emulated-version=1.{minor}")
+        eventually("the CRD is served", lambda: api.answers("/apis/a.test/v1/peers"))
+        tolerant = {"metadata": {"name": "a"}, "spec": pod(tolerations=[{"key": "a", "operator": "Gt"}])}
+        binding = {"metadata": {"name": "unbound", "labels": {"a": "-"}}, "target": {"name": "n"}}
+        seen = [
+            (35, tries(CRDS, ruled("[self].sort() != []"))["status"] == 201),
+            (35, '"Lt"' in tries(NS + "/pods", tolerant)["body"]["message"]),
+            (36, tries("/apis/a.test/v1/peers", PEER)["status"] != 201),
+            (37, tries(CRDS, ruled("matches(url(self).getEscapedPath(), '^/v1$')"))["status"] != 201),
+            (37, tries(f"{jobs}/{job}", {"spec": {"completions": 11, "parallelism": 11}}, "PATCH")["status"] != 200),
+            (37, tries(NS + "/pods/unbound/binding", binding)["status"] != 201),
+        ]
+        equal(seen, [(since, since <= minor) for since, _ in seen], f"1.{minor}")
+    # An expression that is stored stays valid.
+    api.expect(201, "POST", CRDS, ruled("[self].sort() != []"))
+    api.configure("--emulated-version=1.34")
+    api.expect(200, "PATCH", CRDS + "/rules.a.test", {"spec": {"names": {"shortNames": ["r"]}}})
+    api.configure("--emulated-version=1.37")
 
 
 def an_earlier_release_keeps_what_a_later_one_stored():
@@ -187,8 +238,10 @@ def an_envtest_archive_names_its_release():
     program = pathlib.Path(scratch(), "bundled")
     shutil.copy(COXSWAIN, program)
     program.with_name("emulated-version").write_text("1.35\n")
-    for minor, flags in ("35", []), ("36", ["--emulated-version=1.36"]):
-        equal(ConfiguredApi(minor, *flags, program=program).expect(200, "GET", "/version")["emulationMinor"], minor)
+    # Only upstream's own flag reports the version of the binary.
+    for minor, reported, flags in ("35", "35", []), ("36", "37", ["--emulated-version=1.36"]):
+        version = ConfiguredApi(minor, *flags, program=program).expect(200, "GET", "/version")
+        equal((version["emulationMinor"], version["gitVersion"]), (minor, f"v1.{reported}.0+coxswain"))
 
 
 def only_coxctl_upgrade_changes_the_version_of_a_cluster():
@@ -197,6 +250,13 @@ def only_coxctl_upgrade_changes_the_version_of_a_cluster():
     old_node = {"apiVersion": "v1", "kind": "Node", "status": {"nodeInfo": {"kubeletVersion": "v1.32.9"}}}
     for one in old_node, {"apiVersion": "apps/v1", "kind": "Deployment", "spec": workload(**OCTAL)}:
         node.kubectl("create", "--validate=false", "-f-", stdin=json.dumps(one | {"metadata": {"name": "old"}}))
+    node.kubectl(
+        "create", "--raw", CRDS, "-f-", stdin=json.dumps({"metadata": {"name": "peers.a.test"}, "spec": crd(AS_NUMBER)})
+    )
+    eventually(
+        "the CRD is served",
+        lambda: node.kubectl("create", "--raw=/apis/a.test/v1/peers", "-f-", stdin=json.dumps(PEER)),
+    )
     before = node.config.read_text()
     file.write_text("emulated-version: 1.36\n")
     node.fails("config", "apply", file, reason="only coxctl upgrade")
@@ -210,9 +270,10 @@ def only_coxctl_upgrade_changes_the_version_of_a_cluster():
         node.fails("restart", "--all", reason="a has Kubernetes 1.34")
     output = node.fails(*upgrade, reason="upgrade it to 1.33 or later")
     contains(output, "Deployment default/old: spec.template.spec.hostAliases[0].ip")
+    contains(output, "peers.a.test old: ")
     contains(node.coxctl(*upgrade, "--force", "--dry-run"), "emulated-version: 1.35 -> 1.36")
     equal(node.config.read_text(), before)
-    node.kubectl("delete", "node/old", "deployment/old", "--cascade=foreground")
+    node.kubectl("delete", "node/old", "crd/peers.a.test", "deployment/old", "--cascade=foreground")
     for _ in range(2):
         node.coxctl(*upgrade)
     equal((node.flag("emulated-version"), len(list(node.state.glob("before-upgrade-*")))), ("1.36", 1))
@@ -220,6 +281,7 @@ def only_coxctl_upgrade_changes_the_version_of_a_cluster():
 
 
 OURS = [
+    ungated_changes_begin_in_their_release,
     an_earlier_release_keeps_what_a_later_one_stored,
     an_earlier_release_accepts_what_its_clusters_do,
     flags_are_checked_against_the_release,

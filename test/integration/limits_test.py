@@ -105,10 +105,10 @@ def every_decoder_counts_what_it_builds():
     rejected(413, BYTES, "POST", NS + "/pods", many)
     rejected(413, BYTES, "POST", NS + "/pods", many, YAML)
     rejected(413, BYTES, "POST", NS + "/pods", b"k8s\0" + field(2, field(2, field(2, b"") * 200_000)), PROTOBUF)
-    rejected(413, ELEMENTS, "POST", NS + "/pods", pod(containers=[{"args": [""] * 900_000}]))
+    rejected(413, "limit of 500000 elements", "POST", NS + "/pods", pod(containers=[{"args": [""] * 900_000}]))
     api.expect(201, "POST", NS + "/pods", pod())
     rejected(413, BYTES, "PATCH", NS + "/pods/p", many, MERGE)
-    tolerations = {"apiVersion": "v1", "kind": "Pod", **pod(hostAliases=[], volumes=[], tolerations=[{}] * 200_000)}
+    tolerations = {"apiVersion": "v1", "kind": "Pod", **pod(hostAliases=[], volumes=[], tolerations=[{}] * 400_000)}
     rejected(413, BYTES, "PATCH", NS + "/pods/p?fieldManager=a", tolerations, APPLY)
 
 
@@ -121,7 +121,7 @@ def patches_are_bounded_in_depth_elements_and_bytes():
     inward = {"op": "move", "from": "/a", "path": "/b" + "/0" * 300}
     rejected(400, DEPTH, *patch(0, nested, inward, {"op": "move", "from": "/b", "path": "/a"}, rounds=100))
     rejected(413, BYTES, *patch("x" * 100_000, {"op": "copy", "from": "/a", "path": "/b"}))
-    rejected(413, ELEMENTS, *patch([0] * 1000, {"op": "copy", "from": "/a", "path": "/b"}))
+    rejected(413, "limit of 500000 elements", *patch([0] * 2000, {"op": "copy", "from": "/a", "path": "/b"}))
     again = [{"name": "c", "env": [{"name": f"e{i}"}]} for i in range(5000)]
     rejected(413, "exceeded the limit", "PATCH", NS + "/pods/p", {"spec": {"containers": again}}, STRATEGIC)
 
@@ -271,9 +271,9 @@ def what_is_stored_has_a_bounded_decoded_size():
 
     template = {"metadata": {"name": "t"}, "template": terms(30_000)}
     rejected(413, "24 times its size", "POST", NS + "/podtemplates", template)
-    padded = terms(30_000)
-    padded["metadata"]["annotations"] = {"a": "x" * 200_000}
-    rejected(413, "spec: exceeded the limit of 2097152", "POST", NS + "/pods", padded)
+    padded = terms(40_000)
+    padded["metadata"]["annotations"] = {"a": "x" * 250_000}
+    rejected(413, "24 times its size plus 2097152", "POST", NS + "/pods", padded)
     env = [{"name": f"VARIABLE_{i}", "value": str(i)} for i in range(5000)]
     equal(
         send(

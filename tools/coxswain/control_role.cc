@@ -56,6 +56,9 @@ struct ControlRole::Impl {
 
     std::shared_ptr<api::Client> connect(const ElectedRole& role, std::string_view account) {
         if (member.api != nullptr) return member.api->client(role, account);
+        api::Credentials credentials;
+        // As upstream, the other controllers write as kube-controller-manager.
+        if (account == "storage-version-migrator-controller") credentials.field_manager = account;
         if (member.supervisor != nullptr) {
             const RoleAccess access = member.supervisor->access();
             net::ClientOptions options;
@@ -64,7 +67,7 @@ struct ControlRole::Impl {
             options.bearer_token = role_token(access, account);
             options.user_agent = role.component;
             options.max_response_bytes = SIZE_MAX;
-            return api::make_http_client(loop, std::move(options), kMemberCallTimeout);
+            return api::make_http_client(loop, std::move(options), kMemberCallTimeout, credentials);
         }
         net::ClientOptions options = remote_options(role.component);
         if (account.empty())
@@ -73,7 +76,6 @@ struct ControlRole::Impl {
         options.bearer_token.clear();
         // A certificate would take precedence over the token.
         if (options.tls) options.tls->certificate = options.tls->key = {};
-        api::Credentials credentials;
         credentials.tokens =
             api::service_account_tokens(client(role), "kube-system", std::string(account));
         return api::make_http_client(loop, std::move(options), kRemoteCallTimeout,
@@ -225,6 +227,8 @@ struct ControlRole::Impl {
     template <class Options>
     void set_election(const ElectedRole& role, Options* options) {
         options->identity = config.name;
+        options->election_client = clients[fmt::format("{} election", role.name)] =
+            connect(role, {});
         options->lease = std::chrono::seconds(config.election.lease_seconds);
         options->renew_deadline = std::chrono::seconds(config.election.renew_seconds);
         options->retry = std::chrono::seconds(config.election.retry_seconds);

@@ -13,6 +13,7 @@
 #include "base/file.h"
 #include "base/log.h"
 #include "base/random.h"
+#include "client/diagnostics/pages.h"
 #include "hosts/upstream_flags/program.h"
 #include "kvstore/node.h"
 #include "net/pki.h"
@@ -148,6 +149,8 @@ base::Result<bool> UpstreamProgram::configure(std::span<const std::string> argum
     if (!is_etcd && !is_api)
         config->name = boost::asio::ip::host_name() + "_" + base::random_uuid();
     TRY(auto words, is_api ? bundled_arguments() : std::vector<std::string>());
+    api::g_reports_binary_version = std::ranges::any_of(
+        arguments, [](const auto& word) { return word.starts_with("--emulated-version"); });
     words.insert(words.end(), arguments.begin(), arguments.end());
     const hosts::upstream_flags::Invocation invocation{
         .component = component,

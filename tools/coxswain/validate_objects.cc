@@ -11,6 +11,7 @@
 #include "hosts/upstream_flags/translate.h"
 #include "kinds/kind.h"
 #include "schema/conversion/conversion.h"
+#include "schema/custom_resource.h"
 
 namespace tools {
 namespace {
@@ -25,30 +26,51 @@ void append_errors(const api::ResourceInfo& resource, const api::Message& stored
     kinds::set_defaults(resource, object.get());
     for (const auto& error : kinds::validate_create(resource, *object)) {
         std::string line =
-            fmt::format("{} {}: {}", resource.kind, api::key_of(stored), kinds::text_of({error}));
+            fmt::format("{} {}: {}", resource.custom ? resource.qualified() : resource.kind,
+                        api::key_of(stored), kinds::text_of({error}));
         std::ranges::replace_if(
             line, [](unsigned char c) { return c < ' '; }, ' ');
         *out += line + "\n";
     }
 }
 
+// Adds the CRDs that it meets to `custom`.
+base::Task<std::string> validate_resource(api::Client* client, const api::ResourceInfo* resource,
+                                          api::CustomResources* custom) {
+    using Crd = api::apiextensions::CustomResourceDefinition;
+    std::string out;
+    api::ListOptions options;
+    options.limit = 50;  // each may have megabytes
+    do {
+        const auto page = co_await client->list(*resource, "", options);
+        // The running release does not serve it yet.
+        if (!page && api::is_not_found(page.error())) break;
+        if (!page) co_return page.error().with_context(resource->qualified());
+        for (const auto& object : page->items) {
+            append_errors(*resource, *object, &out);
+            if (resource == &api::resource_of<Crd>()) custom->set(api::as<Crd>(object));
+        }
+        options.continue_token = page->continue_token;
+    } while (!options.continue_token.empty());
+    co_return out;
+}
+
 base::Task<std::string> validate_all(std::shared_ptr<api::Client> client) {
     std::string out;
+    api::CustomResources custom;
     for (const api::ResourceInfo& resource : api::served_resources()) {
         if (resource.storage_prefix.empty() || !api::is_stored_as_served(resource) ||
             resource.kind == "Pod" || resource.kind == "Event")
             continue;
-        api::ListOptions options;
-        options.limit = 50;  // each may have megabytes
-        do {
-            const auto page = co_await client->list(resource, "", options);
-            // The running release does not serve it yet.
-            if (!page && api::is_not_found(page.error())) break;
-            if (!page) co_return page.error().with_context(resource.qualified());
-            for (const auto& object : page->items)
-                append_errors(resource, *object, &out);
-            options.continue_token = page->continue_token;
-        } while (!options.continue_token.empty());
+        CO_TRY(const auto lines, co_await validate_resource(client.get(), &resource, &custom));
+        out += lines;
+    }
+    for (const api::ResourceInfo* resource : custom.preferred()) {
+        const auto lines = co_await validate_resource(client.get(), resource, &custom);
+        // A conversion webhook may be down. As a line, that is a problem that --force overrides.
+        out += lines ? *lines
+                     : fmt::format("{} cannot be checked for {}: {:?}\n", resource->qualified(),
+                                   api::emulated_release().text(), lines.error().message);
     }
     co_return out;
 }

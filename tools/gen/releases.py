@@ -49,6 +49,12 @@ def enabled_gates() -> Presence:
     }
 
 
+def ungated_changes() -> Presence:
+    with (FACTS / "ungated.tsv").open() as file:
+        rows = csv.DictReader(file, delimiter="\t", quoting=csv.QUOTE_NONE)
+        return {row["change"]: set(range(int(row["since"][2:]), NEWEST + 1)) for row in rows}
+
+
 def resources() -> Presence:
     out: Presence = collections.defaultdict(set)
     for row, releases in dated_rows("resources"):
@@ -97,5 +103,6 @@ if __name__ == "__main__":
     write("api/feature_gates.inc", [ends], fact_table("kFeatureGates", enabled_gates()))
     plugins = fact_table("kLaterAdmissionPlugins", later(presence("admission", "plugin")))
     write("api/later.inc", fact_table("kLaterResources", later(resources())), plugins)
+    write("api/ungated.inc", fact_table("kUngatedChanges", ungated_changes()))
     write("api/beta_storage.inc", beta_storage())
     write("kinds/gated.inc", dropped_fields())

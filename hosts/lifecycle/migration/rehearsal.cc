@@ -57,6 +57,7 @@ class Rehearsal {
         }
         TRY_VOID(try_kubeconfigs(api));
         TRY_VOID(read_all_objects(api));
+        validate_custom_resources(host);
         return try_webhooks(api);
     }
 
@@ -160,6 +161,20 @@ class Rehearsal {
         }
         say("read {} objects through Coxswain's API server", total);
         return {};
+    }
+
+    // Only warnings: an object that is older than its CRD's rules is invalid in Kubernetes too.
+    void validate_custom_resources(const MasterHost& host) {
+        const auto errors = validation_errors(host, node_.kubeadm.release);
+        if (!errors) return warnings_.push_back(errors.error().message);
+        std::set<std::string> types;
+        for (const std::string& line : *errors) {
+            // A custom resource goes by PLURAL.GROUP. One example of each is enough.
+            const std::string type = line.substr(0, line.find(' '));
+            if (type == "CustomResourceDefinition" ||
+                (type.find('.') != type.npos && types.insert(type).second))
+                warnings_.push_back("Coxswain would not create " + line);
+        }
     }
 
     base::Status try_webhooks(const ApiEndpoint& api) {

@@ -83,9 +83,9 @@ def an_object_that_crashes_two_controllers_is_hidden_from_all() -> None:
     release_all()
 
 
-def an_object_that_cannot_be_skipped_is_named() -> None:
+def an_object_that_crashes_an_index_is_named() -> None:
     a.kubectl("run", "index", "--image=a")
-    a.names(controllers=INDEX)
+    a.names(quarantine=INDEX)
     contains(a.kubectl("get", "events", "-n=kube-system", "--field-selector=reason=Crashed"), INDEX)
     a.kubectl("delete", "pod", "index")
     release_all()
@@ -146,7 +146,7 @@ main(
         handlers_skip_an_object_and_its_dependents_stay,
         only_the_controller_that_crashed_skips_an_object,
         an_object_that_crashes_two_controllers_is_hidden_from_all,
-        an_object_that_cannot_be_skipped_is_named,
+        an_object_that_crashes_an_index_is_named,
         skipped_objects_keep_what_they_hold,
         a_skipped_service_keeps_its_endpoints,
     ]

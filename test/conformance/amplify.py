@@ -1,0 +1,32 @@
+#!/usr/bin/env python3
+"""Looks for input that costs the control plane much more than its size. See docs/internals/api-fuzzer.md."""
+
+import argparse
+import itertools
+import re
+import sys
+
+from amplification.plane import Plane
+
+# isort: split
+from amplification import headers, objects, responses
+
+
+def main() -> int:
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("pattern", nargs="?", default="", help="Run only the trials whose names match.")
+    parser.add_argument("--scale", type=float, default=1, help="Multiply all sizes.")
+    options = parser.parse_args()
+    plane, ran, failed = Plane("--set=node-grace-seconds: 86400"), 0, 0
+    for name, trial in itertools.chain(headers.trials(plane), responses.trials(plane), objects.trials(plane)):
+        if re.search(options.pattern, name):
+            faults = plane.faults(trial, options.scale)
+            print(f"{name}: {'; '.join(faults) or 'ok'}", flush=True)
+            ran, failed = ran + 1, failed + bool(faults)
+    plane.cluster.check_logs()
+    print(f"{ran} trials, {failed} amplify")
+    return 1 if failed or not ran else 0
+
+
+if __name__ == "__main__":
+    sys.exit(main())
