@@ -50,14 +50,15 @@ struct HostChecks : Checks {
     }
 
     void check_vip_holder() {
-        std::vector<std::string> holders;
+        Groups by_vip;  // a rollout may be changing it
         for (const MemberFacts& m : facts.members)
-            if (m.report && m.report->holds_vip) holders.push_back(m.name);
-        if (holders.size() > 1)
-            add(kError, "vrrp", "",
-                fmt::format("{} hold the VIP at the same time", fmt::join(holders, ", ")),
-                "Allow VRRP (IP protocol 112) between the control-plane nodes. A network without "
-                "multicast needs a separate load balancer.");
+            if (m.report && m.report->holds_vip) by_vip[m.report->setting("vip")].push_back(m.name);
+        for (const auto& [vip, holders] : by_vip)
+            if (holders.size() > 1)
+                add(kError, "vrrp", "",
+                    fmt::format("{} hold the VIP at the same time", fmt::join(holders, ", ")),
+                    "Allow VRRP (IP protocol 112) between the control-plane nodes. A network "
+                    "without multicast needs a separate load balancer.");
     }
 
     void check_metrics(const std::string& name, const std::string& metrics) {
