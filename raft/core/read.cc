@@ -7,7 +7,7 @@
 namespace raft {
 
 namespace {
-// How many unconfirmed heartbeat rounds may be under way before reads wait for the next one.
+// How many unconfirmed heartbeat rounds may be under way before reads share one for each tick.
 constexpr std::uint64_t kMaxRounds = 4;
 }  // namespace
 
@@ -61,8 +61,8 @@ void Core::add_read(PendingRead read) {
         return release_reads();
     }
     read.sequence = lead_.read_sequence + 1;  // the next round
-    const bool room =
-        lead_.reads.empty() || lead_.read_sequence - lead_.reads.front().sequence + 1 < kMaxRounds;
+    const bool room = lead_.reads.empty() || lead_.heartbeat_elapsed > 0 ||
+                      lead_.read_sequence - lead_.reads.front().sequence + 1 < kMaxRounds;
     lead_.reads.push_back(read);
     lead_.read_round_wanted = true;
     if (room) {

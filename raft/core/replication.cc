@@ -26,7 +26,7 @@ void Core::tick_leader() {
         lead_.transferee = kNobody;
     check_disk();
     if (role_ != Role::kLeader) return;
-    if (++lead_.heartbeat_elapsed >= options_.heartbeat_ticks) {
+    if (++lead_.heartbeat_elapsed >= options_.heartbeat_ticks || lead_.read_round_wanted) {
         lead_.heartbeat_elapsed = 0;
         broadcast_heartbeat();
     }

@@ -193,6 +193,32 @@ TEST(Core, ALeaderThatIsReadFromWithoutPausePromotesWhoJoins) {
     EXPECT_TRUE(core.config().is_voter(NodeId(2)));
 }
 
+TEST(Core, OnALongLinkAReadWaitsAtMostOneTickForItsRound) {
+    Follower member;
+    Core& core = *member.core;
+    for (int i = 0; i < 100; ++i) {
+        core.tick();
+        while (core.has_effects()) {
+            Effects e = core.take();
+            if (e.ticket != 0) core.storage_done(e.ticket);
+            for (const Message& m : e.messages)
+                if (auto answer = agree(m)) core.step(std::move(*answer));
+        }
+    }
+    ASSERT_TRUE(core.is_leader());
+    const auto sent_rounds = [&] { return core.take().messages.size() / 2; };
+    for (std::uint64_t context = 1; context <= 10; ++context)
+        core.read_index(context);
+    EXPECT_EQ(sent_rounds(), 4U);
+    core.tick();
+    EXPECT_EQ(sent_rounds(), 1U);
+    core.tick();
+    EXPECT_EQ(sent_rounds(), 0U);
+    core.read_index(11);
+    core.read_index(12);
+    EXPECT_EQ(sent_rounds(), 1U);
+}
+
 TEST(Log, WhatWaitsToBeAppliedIsReadBackRatherThanKeptInMemoryWithoutBound) {
     constexpr std::size_t kBytes = 10'000;
     KeptEntries source;
