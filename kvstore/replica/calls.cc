@@ -22,12 +22,10 @@ void Replica::call_leader(std::string request, bool is_repeatable, CallCallback 
         return impl_->later([d = std::move(done)]() mutable { d(errors::too_many_requests()); });
     const std::uint64_t context = ++impl_->last_change;
     impl_->calls[context] = {leader(), is_repeatable, impl_->request_deadline(), std::move(done)};
-    impl_->env.peers->send({.type = raft::MessageType::kCall,
-                            .from = id(),
-                            .to = leader(),
-                            .term = term(),
-                            .context = context,
-                            .payload = std::make_shared<const std::string>(std::move(request))});
+    raft::Message call = impl_->core->make(raft::MessageType::kCall, leader());
+    call.context = context;
+    call.payload = std::make_shared<const std::string>(std::move(request));
+    impl_->env.peers->send(std::move(call));
 }
 
 void Replica::Impl::serve_call(const raft::Message& request) {
@@ -46,7 +44,7 @@ void Replica::Impl::serve_call(const raft::Message& request) {
                              result ? std::move(*result) : result.error().message)});
     };
     // After a restart, only the term keeps a copy of the request from running again.
-    if (!core->is_leader() || request.term != core->term())
+    if (!core->is_leader() || request.term != core->term() || core->has_other_origin(request))
         return respond(errors::leader_changed());
     if (!call_handler) return respond(base::unimplemented("the leader serves no calls"));
     call_handler(request.payload ? *request.payload : std::string_view(), std::move(respond));

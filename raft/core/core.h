@@ -237,6 +237,10 @@ class Core {
     Origin origin() const { return origin_; }
     // This member is low on space, and a leader has recently seen a quorum that is not.
     bool dispensable() const { return low_space_ && now_ < dispensable_until_; }
+    // Whether the sender's log began elsewhere, so that it is no member of this cluster.
+    bool has_other_origin(const Message& m) const;
+    // An empty message with this member's term and origin.
+    Message make(MessageType type, NodeId to) const;
     // The leader's first entry of its own term.
     Index term_start() const { return lead_.term_start; }
     const Timeouts& timeouts() const { return timeouts_; }
@@ -293,7 +297,6 @@ class Core {
     // core.cc
     void send(Message m);
     void send_after_write(Message m);
-    Message make(MessageType type, NodeId to) const;
     bool is_malformed(const Message& m) const;
     void step_current_term(Message& m);
     void malformed() { ++counters_.malformed; }
@@ -373,7 +376,6 @@ class Core {
     void adopt_origin(const Message& m);
     void append_first_of_term();
     bool has_committed_origin() const;
-    bool has_other_origin(const Message& m) const;
     // Whether this log has the same entry at `position` as the log of m's sender.
     bool matches(Position position, const Message& m) const;
     bool drops_as_foreign(const Message& m);

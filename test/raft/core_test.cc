@@ -158,6 +158,10 @@ std::optional<Message> agree(const Message& m) {
     } else if (m.type == MessageType::kAppend) {
         out.type = MessageType::kAppendResponse;
         out.index = m.index + m.entries.size();
+    } else if (m.type == MessageType::kPreVote) {
+        out.type = MessageType::kPreVoteResponse;
+    } else if (m.type == MessageType::kVote) {
+        out.type = MessageType::kVoteResponse;
     } else {
         return std::nullopt;
     }

@@ -156,6 +156,24 @@ TEST(Origin, AReadIsConfirmedOnlyByALeaderOfTheSameOrigin) {
     }
 }
 
+TEST(Origin, AFounderThatStartedEmptyTakesNoProposalOfItsFormerFollowers) {
+    OriginMember founder(1);
+    founder.core.tick();
+    founder.settle();
+    for (const Origin origin : {kTheirs, kOurs}) {
+        const Index before = founder.core.log().last_index();
+        founder.core.step({.type = MessageType::kPropose,
+                           .from = NodeId(2),
+                           .to = NodeId(1),
+                           .term = Term(2),
+                           .context = origin.value(),
+                           .payload = std::make_shared<const std::string>("put"),
+                           .origin = origin});
+        founder.settle();
+        EXPECT_EQ(founder.core.log().last_index() > before, origin == kOurs);
+    }
+}
+
 // The other would hand the leadership straight back.
 TEST(LostState, ALeaderThatIsLowOnSpaceDoesNotHandOverToMembersWithoutState) {
     OriginMember member(3, {Index(5), Term(2)});
