@@ -399,7 +399,9 @@ std::vector<std::string_view> split_terms(std::string_view s) {
 
 base::Result<FieldSelector> FieldSelector::parse(std::string_view text) {
     FieldSelector out;
-    for (const auto part : split_terms(text)) {
+    auto parts = split_terms(text);
+    std::ranges::sort(parts);
+    for (const auto part : parts) {
         if (part.empty()) continue;
         const auto at = part.find_first_of("=!");
         std::string_view op;

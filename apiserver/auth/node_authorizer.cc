@@ -89,6 +89,8 @@ bool is_for(const std::string& node, const AccessRequest& request, CacheSet& cac
 
 // What the selector says `field` must be; "" when it leaves that open.
 std::string selected(const AccessRequest& request, std::string_view field) {
+    for (const auto& one : request.field_requirements)
+        if (one.key == field && one.op == "In") return one.values.front();
     const auto selector = api::FieldSelector::parse(request.field_selector);
     const auto* value = selector ? selector->required(field) : nullptr;
     return value == nullptr ? "" : *value;

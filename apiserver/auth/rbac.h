@@ -16,6 +16,15 @@ class PolicyRule;
 
 namespace apiserver {
 
+// One condition of a selector, with its operator as a SubjectAccessReview spells it.
+struct SelectorRequirement {
+    std::string key;
+    std::string op;
+    std::vector<std::string> values;
+
+    auto operator<=>(const SelectorRequirement&) const = default;
+};
+
 // What is asked for: a verb on a resource, or on a path outside of the resources.
 struct AccessRequest {
     std::string verb;
@@ -31,6 +40,9 @@ struct AccessRequest {
     // Only webhooks look at these.
     std::string label_selector = {};
     std::string api_version = "*";
+    // A review may give these instead of the selectors' texts. Each field has exactly one value.
+    std::vector<SelectorRequirement> field_requirements = {};
+    std::vector<SelectorRequirement> label_requirements = {};
 
     auto operator<=>(const AccessRequest&) const = default;
 };

@@ -15,13 +15,17 @@ namespace json = boost::json;
 
 // What cannot be parsed or expressed is left out, which only makes the request look broader.
 void add_selectors(const AccessRequest& request, json::object* attributes) {
-    const auto add = [&](const char* selector, const std::string& key, const char* op,
+    const auto add = [&](const char* selector, const std::string& key, const std::string& op,
                          const std::vector<std::string>& values) {
         json::value& entry = (*attributes)[selector];
         if (entry.is_null()) entry.emplace_object()["requirements"].emplace_array();
         entry.get_object()["requirements"].get_array().push_back(
             json::object{{"key", key}, {"operator", op}, {"values", json::value_from(values)}});
     };
+    for (const auto& one : request.field_requirements)
+        add("fieldSelector", one.key, one.op, one.values);
+    for (const auto& one : request.label_requirements)
+        add("labelSelector", one.key, one.op, one.values);
     if (const auto fields = api::FieldSelector::parse(request.field_selector))
         for (const auto& term : fields->terms())
             add("fieldSelector", term.field, term.equal ? "In" : "NotIn", {term.value});

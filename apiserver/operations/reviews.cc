@@ -37,15 +37,18 @@ AccessRequest asked(const Spec& spec) {
     out.name = r.name();
     out.namespace_name = r.namespace_();
     out.field_selector = r.fieldselector().rawselector();
-    for (const auto& wanted : r.fieldselector().requirements())
-        if (wanted.operator_() == "In" && wanted.values_size() == 1)
-            out.field_selector +=
-                (out.field_selector.empty() ? "" : ",") + wanted.key() + "=" + wanted.values(0);
-    api::meta::LabelSelector labels;
-    *labels.mutable_matchexpressions() = r.labelselector().requirements();
-    const auto parsed = api::LabelSelector::from(labels);
-    out.label_selector =
-        parsed && !parsed->empty() ? parsed->to_string() : r.labelselector().rawselector();
+    out.label_selector = r.labelselector().rawselector();
+    // One that is not understood is left out, which only makes the request broader.
+    for (const auto& one : r.fieldselector().requirements())
+        if ((one.operator_() == "In" || one.operator_() == "NotIn") && one.values_size() == 1)
+            out.field_requirements.push_back({one.key(), one.operator_(), {one.values(0)}});
+    for (const auto& one : r.labelselector().requirements()) {
+        api::meta::LabelSelector alone;
+        *alone.add_matchexpressions() = one;
+        if (api::LabelSelector::from(alone))
+            out.label_requirements.push_back(
+                {one.key(), one.operator_(), {one.values().begin(), one.values().end()}});
+    }
     return out;
 }
 

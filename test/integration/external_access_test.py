@@ -185,6 +185,26 @@ def the_authorization_webhook_follows_rbac():
     equal(rules["status"]["incomplete"], True)
 
 
+def a_reviews_selectors_reach_the_webhook():
+    def sent(**selectors):
+        spec = {"user": "bob", "resourceAttributes": {"verb": "list", "resource": "pods", **selectors}}
+        api.expect(201, "POST", "/apis/authorization.k8s.io/v1/subjectaccessreviews", {"spec": spec})
+        attributes = received["/access"][-1]["spec"]["resourceAttributes"]
+        return [attributes.get(name, {}).get("requirements") for name in selectors]
+
+    fields = [
+        {"key": "z", "operator": "In", "values": ["x,spec.nodeName=n"]},
+        {"key": "a", "operator": "NotIn", "values": ["b"]},
+    ]
+    labels = [{"key": "z", "operator": "In", "values": ["b", "a"]}, fields[1]]
+    unknown = {"key": "x", "operator": "Unknown"}
+    equal(
+        sent(fieldSelector={"requirements": [*fields, unknown]}, labelSelector={"requirements": [*labels, unknown]}),
+        [fields, labels],
+    )
+    equal([one["key"] for one in sent(fieldSelector={"rawSelector": "z=1,a=2"})[0]], ["a", "z"])
+
+
 def every_check_goes_through_the_chain():
     api.configure(TOKENS, chain_flag(), "--enable-admission-plugins=OwnerReferencesPermissionEnforcement")
     verdicts["bob", "patch"] = ALLOW
@@ -388,6 +408,7 @@ main(
         a_certificate_may_have_one_uid,
         a_front_proxy_names_the_user,
         the_authorization_webhook_follows_rbac,
+        a_reviews_selectors_reach_the_webhook,
         every_check_goes_through_the_chain,
         failure_policies_and_match_conditions_are_reloaded,
         controllers_in_the_same_process_go_through_the_chain,
