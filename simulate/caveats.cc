@@ -42,6 +42,8 @@ constexpr DoubtText kDoubts[] = {
      "The matchConditions of a webhook are assumed to match the pods of"},
     {Doubt::kAutoscaler, "autoscaler",
      "The input lacks the autoscaler's settings, so it is assumed to do nothing for"},
+    {Doubt::kCustomWorkloads, "custom-workloads",
+     "No operator creates the pods of these manifests, so they are assumed to need none"},
 };
 
 }  // namespace

@@ -31,6 +31,7 @@ enum class Doubt {
     kQuorum,
     kWebhooks,
     kAutoscaler,
+    kCustomWorkloads,
 };
 
 // By the name that `assume` takes. InvalidArgument lists the names.

@@ -44,12 +44,17 @@ base::Task<void> allow_creation() {
 base::Task<void> load_object(World* world, InputObject object) {
     const std::string version = text_at(object.value, "/apiVersion");
     const auto* resource = find_stored_kind(world, version, object.kind());
+    const std::string group = version.substr(0, version.find('/'));
+    const bool is_built_in =
+        group.find('.') == std::string::npos ||
+        std::ranges::count(api::all_resources(), group, &api::ResourceInfo::group) > 0;
+    // A dump has the pods of such a workload, but a manifest has none.
+    if (!is_built_in && object.uid().empty() &&
+        !text_at(object.value, "/spec/template/spec/containers/0/image").empty())
+        world->caveats().doubt(Doubt::kCustomWorkloads,
+                               object.kind() + " " + text_at(object.value, "/metadata/name"));
     if (resource == nullptr) {
         // A built-in group in a manifest means a typo, and any other a missing CRD.
-        const std::string group = version.substr(0, version.find('/'));
-        const bool is_built_in =
-            group.find('.') == std::string::npos ||
-            std::ranges::count(api::all_resources(), group, &api::ResourceInfo::group) > 0;
         if (is_built_in && object.uid().empty())
             co_return base::invalid_argument("no such kind in " + version);
         world->caveats().note("Kinds without a CRD are not loaded, and their operators do not run",

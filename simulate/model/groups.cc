@@ -28,11 +28,15 @@ void add_backends(const json::value& value, const std::string& home, bool is_ref
         add_backends(field, home, key == "service" || key == "to" || key == "backendRefs", out);
 }
 
-bool serves_only_metrics(const Service& service) {
+bool serves_only_metrics(const Service& service, const PodGroup& group) {
     static const RE2 kName("(.*-)?metrics(-service)?");
     const auto is_metrics = [](const auto& one) { return RE2::FullMatch(one.name(), kName); };
     const auto& ports = service.spec().ports();
-    return is_metrics(service.metadata()) ||
+    // The name of an application such as victoria-metrics says nothing about its Service.
+    const bool has_own_name = std::ranges::none_of(group.workloads, [&](const std::string& id) {
+        return id.ends_with("/" + service.metadata().name());
+    });
+    return (has_own_name && is_metrics(service.metadata())) ||
            (!ports.empty() && std::ranges::all_of(ports, is_metrics));
 }
 
@@ -142,7 +146,7 @@ class GroupFinder {
         if (!objective.min_available) add(std::move(group), objective);
     }
 
-    Effect effect_of(const Service& service) const {
+    Effect effect_of(const Service& service, const PodGroup& group) const {
         const auto& spec = service.spec();
         if (std::ranges::count(spec.ports(), 53, &api::core::ServicePort::port) > 0)
             return Effect::kDns;
@@ -150,7 +154,7 @@ class GroupFinder {
         if (spec.type() != "ClusterIP" || !spec.externalips().empty() ||
             routed_.contains(api::key_of(service)))
             return Effect::kExposed;
-        return serves_only_metrics(service) ? Effect::kOther : Effect::kService;
+        return serves_only_metrics(service, group) ? Effect::kOther : Effect::kService;
     }
 
     base::Status add_service(const Service& service) {
@@ -158,7 +162,7 @@ class GroupFinder {
         auto group = selected_by(service, api::LabelSelector::from_set(service.spec().selector()));
         if (group.pods.empty()) return {};
         TRY(const Objective objective, objectives_.of(ids_.emplace_back(group.name), &service));
-        group.effect = effect_of(service);
+        group.effect = effect_of(service, group);
         group.is_shared = group.workloads.size() > 1;
         if (!objective.is_ignored &&
             (group.effect != Effect::kOther || objective.min_available || objective.max_downtime))

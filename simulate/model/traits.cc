@@ -30,7 +30,8 @@ std::string stateful_program(const Pod& pod) {
     static const RE2 kPrograms(
         R"(\b(db|postgres(ql)?|postgis|mysql|mariadb|mssql|mongo(db)?|redis|valkey|memcached|etcd|)"
         R"(zookeeper|kafka|rabbitmq|nats|activemq|mosquitto|elasticsearch|opensearch|cassandra|)"
-        R"(couchdb|documentdb|influxdb|clickhouse|neo4j|minio|prometheus|grafana|jenkins|dex)\b)");
+        R"(couchdb|documentdb|influxdb|clickhouse|neo4j|minio|prometheus|grafana|jenkins|dex|)"
+        R"(vault|openbao|consul|cockroach(db)?|galera|xtradb|redpanda)\b)");
     return image_among(kPrograms, pod);
 }
 

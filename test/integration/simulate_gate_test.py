@@ -65,6 +65,16 @@ def webhook(name: str, apps: list, resource: str = "pods", **fields: object) -> 
     return manifest("admissionregistration.k8s.io/v1", "ValidatingWebhookConfiguration", name, webhooks=[hook | fields])
 
 
+def what_is_not_understood_does_not_pass() -> None:
+    named = check([*NODES, *app("victoria-metrics", "c"), service("victoria-metrics")])
+    equal(list(rows(named)), ["victoria-metrics"])
+    rollout = workload("ro", 1) | {"apiVersion": "argoproj.io/v1alpha1", "kind": "Rollout"}
+    file = write("rollout.json", [*NODES, *app("web", "acd"), budget("web"), rollout])
+    output = run(COXSWAIN, "simulate", "check", file, "--no-verify", "--nodes=1", check=False)[1]
+    contains(output, "INCONCLUSIVE")
+    contains(output, "Rollout ro")
+
+
 def each_group_of_pods_has_a_floor() -> None:
     objects = [*NODES, *app("zk", "abc", "StatefulSet", {"image": "example.com:5000/zookeeper:3"})]
     objects += app("unknown", "abc", "StatefulSet") + app("stated", "abc", "StatefulSet")
@@ -215,6 +225,7 @@ def every_run_ends() -> None:
 main(
     [
         each_group_of_pods_has_a_floor,
+        what_is_not_understood_does_not_pass,
         a_webhook_that_is_down_rejects_what_it_matches,
         pools_grow_as_the_dump_allows,
         a_finding_that_rests_on_an_assumption_is_inconclusive,
