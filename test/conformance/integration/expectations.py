@@ -4,7 +4,8 @@ import fnmatch
 import re
 
 VERDICTS = {"fails": "known failure", "differs": "deliberate difference", "n/a": "not applicable"}
-KINDS = [*VERDICTS, "excluded", "any gates"]
+NOT_RUN = {"excluded": "not applicable", "not run": "applicable, but not run"}
+KINDS = [*VERDICTS, *NOT_RUN, "any gates"]
 
 
 def leaf_results(output):
@@ -18,6 +19,13 @@ def leaf_results(output):
     return leaves
 
 
+def output_of(test, output):
+    """The lines of `go test -v` that were printed while this test, its parents or its subtests ran."""
+    parts = re.split(r"^=== (?:RUN|NAME|CONT) +(\S*)$", output, flags=re.M)
+    sections = zip(parts[1::2], parts[2::2], strict=True)
+    return "".join(text for name, text in sections if f"{test}/".startswith(f"{name}/") or name.startswith(f"{test}/"))
+
+
 def covers(pattern, name):
     return fnmatch.fnmatchcase(name, pattern) or fnmatch.fnmatchcase(name, pattern + "/*")
 
@@ -26,23 +34,34 @@ class Expectations:
     def __init__(self, *texts):
         """The last list is of the tested release. The others are of later ones: their tests need not exist or fail."""
         self.patterns = {kind: [] for kind in KINDS}
+        self.texts = {}  # by pattern: what its failures must print
         for text in texts:
             self.optional = {pattern for _, pattern, _ in self.listed()}
             self.add(text)
+            if not self.optional and (bare := [p for _, p, _ in self.listed() if p not in self.texts]):
+                raise SystemExit(f"expected.txt: no line `=> TEXT` follows {' '.join(bare)}")
 
     def add(self, text):
-        kind = None
+        kind, waiting = None, []
         for line in text.splitlines():
-            if line.startswith(" "):
+            if line.lstrip().startswith("=> "):
+                self.texts |= dict.fromkeys(waiting, line.partition("=> ")[2])
+                waiting = []
+            elif line.startswith(" "):
                 self.patterns[kind] += line.split()
+                waiting += line.split()
             elif line and not line.startswith("#"):
+                waiting = []
                 kind, _, reason = line.partition(": ")
                 if kind not in KINDS or not reason:
                     raise SystemExit(f"expected.txt: expected KIND: REASON, found: {line}")
 
     def excludes(self, name):
-        """`name` is a package or a function."""
-        return any(covers(p, name) or covers(p, name.split(":")[0]) for p in self.patterns["excluded"])
+        """The verdict for a package or a function that is not run, or None."""
+        for kind, verdict in NOT_RUN.items():
+            if any(covers(p, name) or covers(p, name.split(":")[0]) for p in self.patterns[kind]):
+                return verdict
+        return None
 
     def inherited_verdict(self, name):
         """For a function that is listed whole for a later release. It is not run again for an earlier one."""
@@ -78,6 +97,10 @@ class Expectations:
         details = re.findall(r"shim: crashed.*", output)
         details += [f"{results[test]} {test}" for test in bad if not any(covers(p, test) for p in listed)]
         details += [f"listed, but did not fail: {p}" for p in listed if not any(covers(p, test) for test in bad)]
+        for pattern in listed.keys() & self.texts.keys() - self.optional:
+            own = {test: output_of(test.partition(":")[2], output) for test in bad if covers(pattern, test)}
+            text = self.texts[pattern]
+            details += [f"{test} did not print: {text}" for test in own if not re.search(text, own[test])]
         # A pattern for subtests must not cover one that passes.
         passed = [test for test, result in results.items() if result == "PASS"]
         parts = [p for p in listed if not covers(p, name) and listed[p] != "differs" and p not in self.optional]
@@ -91,4 +114,5 @@ class Expectations:
         kinds = [kind for kind in listed.values() if kind != "n/a" or not applies]
         if kinds:
             return VERDICTS[kinds[0]], []
-        return "passed" if len(passed) == len(results) else "passed the subtests that apply", []
+        verdict = "passed" if len(passed) == len(results) else "passed the subtests that apply"
+        return verdict + " without some checks" * ("shim: omitted a check" in output), []

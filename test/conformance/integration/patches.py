@@ -157,19 +157,10 @@ def patch_tests(p):
     p.before(
         path, "pods, err := clientSet.CoreV1().Pods(jobObj.Namespace).List(ctx, metav1.ListOptions{Limit: 1})", again
     )
-    # Alpha metrics, and the metrics and goroutines of the test's own process.
-    p.begin(path, r"validate\w+Metric", "return")
-    p.begin("test/integration/auth/podsecurity_test.go", "ValidatePluginMetrics", "return")
-    path = "test/integration/controlplane/transformation/kmsv2_transformation_test.go"
-    p.replace(path, r'(rc.Delete\(\).AbsPath\("/metrics"\).*; )err != nil', r"\1!shim.Enabled && err != nil")
-    p.before(path, "var gotMetricStrings []string\n\t\ttrimFP", "return")
-    if p.minor >= 36:
-        path = "test/integration/auth/auth_test.go"
-        p.begin(path, "(resetAll|assertImpersonation)Metrics", "return")
-        # Only slow requests have that annotation, and the test slows them down in Go.
-        p.begin(path, "doAssertImpersonationAuditEvents", "skipLatency = true")
-    path = "test/integration/storageversionmigrator/storageversionmigrator_test.go"
-    p.replace(path, r"framework.GoleakCheck\(", "func(...any) { _ = framework.GoleakCheck }(")
+    # The Job controller's counters are in another process.
+    p.begin(path, "resetMetrics", "shim.ResetJobCounters()")
+    read = "if shim.Enabled { value, err = shim.JobCounter(counterVec.Name, wantMetric.Labels) }"
+    p.replace(path, r"testutil.GetCounterMetricValue\(counterVec.*", rf"\g<0>; {read}")
     # Coxswain writes the audit log in the background, and fetches an issuer's keys before the first token.
     for file in "admissionwebhook/reinvocation", "cel/validatingadmissionpolicy":
         p.before(f"test/integration/apiserver/{file}_test.go", "stream, err := os.OpenFile(", "time.Sleep(time.Second)")
@@ -195,10 +186,8 @@ def patch_tests(p):
     p.replace(path, r"(clearingNominated\w+ := range \[\]bool)\{true, false", r"\1{true")
     # Pods are queued in order only once the scheduler has started.
     p.before("test/integration/scheduler/filters/filters_test.go", "if tt.init != nil {", "time.Sleep(2 * time.Second)")
-    # The graph is that of the test's own collector, which has no workers to remove the node of an absent owner.
+    # The test's own collector must list the owner before it is deleted.
     path = "test/integration/garbagecollector/garbage_collector_test.go"
-    p.before(path, "// verify there is no node representing", "return")
-    # That collector must list the owner before it is deleted.
     p.before(path, "// delete one of the replication controller", "time.Sleep(2 * time.Second)")
     # The test assumes that the Deployment's status shows the preceding deletions.
     if p.minor >= 35:
@@ -218,6 +207,34 @@ def patch_tests(p):
     p.replace("test/integration/volume/persistent_volumes_test.go", '"kubernetes.io/mock-', '"example.com/mock-')
 
 
+def omit_checks(p):
+    """Every check that is taken out of a test: alpha metrics, and the state of the test's own process."""
+    omit = "if shim.OmitsCheck() { return }"
+    unstable = "counterVec.StabilityLevel != basemetrics.STABLE"
+    p.begin("test/integration/job/job_test.go", "validateCounterMetric", f"if {unstable} {{ {omit} }}")
+    p.begin("test/integration/auth/podsecurity_test.go", "ValidatePluginMetrics", omit)
+    p.before("test/integration/certificates/duration_test.go", "var gotMetricStrings []string", omit)
+    # The webhooks' own counts of their calls are still checked.
+    counted = r"metrics\.(wh\w+|decisions|exclusions|evalErrors)"
+    p.replace("test/integration/auth/authz_config_test.go", rf"(if .*{counted}.*) \{{$", r"\1 && !shim.OmitsCheck() {")
+    if p.minor >= 35:
+        function = r"^func TestMultipleJWTAuthenticators[\s\S]*?(?=jwtIssuerHash1 :=)"
+        p.replace("test/integration/apiserver/oidc/oidc_test.go", function, rf"\g<0>{omit}; ")
+    path = "test/integration/controlplane/transformation/kmsv2_transformation_test.go"
+    p.replace(path, r'(rc.Delete\(\).AbsPath\("/metrics"\).*; )err != nil', r"\1!shim.Enabled && err != nil")
+    p.before(path, "var gotMetricStrings []string\n\t\ttrimFP", omit)
+    if p.minor >= 36:
+        path = "test/integration/auth/auth_test.go"
+        p.begin(path, "(resetAll|assertImpersonation)Metrics", omit)
+        # Only slow requests have that annotation, and the test slows them down in Go.
+        p.begin(path, "doAssertImpersonationAuditEvents", "skipLatency = shim.OmitsCheck()")
+    path = "test/integration/storageversionmigrator/storageversionmigrator_test.go"
+    p.replace(path, r"framework.GoleakCheck\(", "func(...any) { _, _ = framework.GoleakCheck, shim.OmitsCheck() }(")
+    # The graph is that of the test's own collector, which has no workers to remove the node of an absent owner.
+    path = "test/integration/garbagecollector/garbage_collector_test.go"
+    p.before(path, "// verify there is no node representing", omit)
+
+
 def apply(files, minor):
-    for patch in patch_servers, patch_controllers, patch_scheduler, patch_tests:
+    for patch in patch_servers, patch_controllers, patch_scheduler, patch_tests, omit_checks:
         patch(Patcher(files, minor))

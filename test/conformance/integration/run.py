@@ -98,8 +98,8 @@ def main():
     names = select(every, options.tests)
 
     def judge(name):
-        if expected.excludes(name):
-            return "not applicable"
+        if verdict := expected.excludes(name):
+            return verdict
         if inherited := expected.inherited_verdict(name):
             return inherited + " in a later release"
         began = time.monotonic()

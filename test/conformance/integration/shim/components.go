@@ -21,6 +21,8 @@ type controllerSet struct {
 	wanted  map[string]context.Context
 	running []string
 	process *process
+	carried map[string]float64 // added to the Job counters of the running process
+	atReset map[string]float64
 }
 
 func (c *controllerSet) change(f func()) {
@@ -39,6 +41,7 @@ func (c *controllerSet) sync(s *server) {
 		if slices.Equal(names, c.running) {
 			return
 		}
+		c.carried = c.jobCounters()
 		c.process.stop()
 		if c.running = names; len(names) == 0 {
 			return
@@ -46,6 +49,10 @@ func (c *controllerSet) sync(s *server) {
 		c.flags["controllers"] = names
 		if c.wanted["serviceaccount-token"] != nil {
 			c.flags["service-account-private-key-file"] = s.flags["service-account-signing-key-file"]
+		}
+		if c.wanted["job"] != nil {
+			c.flags.set("secure-port", controllersPort)
+			c.flags.set("authorization-always-allow-paths", "/metrics")
 		}
 		c.process = s.startComponent("kube-controller-manager", c.flags.arguments()...)
 	})

@@ -5,6 +5,7 @@ package hook
 import (
 	"context"
 	"crypto/rsa"
+	"fmt"
 
 	"k8s.io/client-go/rest"
 )
@@ -36,7 +37,19 @@ var (
 	NewScheduler      func(scheduler, config any, hasGoPlugins bool)
 	Scheduler         func(ctx context.Context, scheduler any)
 
+	// JobCounter reads a counter of the Job controller, since the last ResetJobCounters.
+	JobCounter       func(name string, labelValues []string) (float64, error)
+	ResetJobCounters func()
+
 	// These avoid generating RSA keys for each server.
 	PrivateKey         func() *rsa.PrivateKey
 	ServingCertificate func(directory string)
 )
+
+// OmitsCheck reports whether to leave out one of a test's checks. run.py counts the tests in which that happens.
+func OmitsCheck() bool {
+	if Enabled {
+		fmt.Println("shim: omitted a check")
+	}
+	return Enabled
+}
