@@ -4,7 +4,11 @@ project('coxswain', 'cpp',
   meson_version: '>=1.0',
   default_options: [
     'cpp_std=c++20',
-    'buildtype=debugoptimized',
+    'optimization=2',
+    'debug=false',
+    # The few units of a joined build would not repay a header for each target.
+    'b_pch=false',
+    'b_lundef=false',
     'warning_level=2',
     'werror=true',
     'b_ndebug=false',
@@ -80,11 +84,26 @@ endif
 hot = get_option('optimization') == '0' and get_option('b_sanitize') != 'none' ? ['optimization=1'] : []
 # What is on no request's way is optimized less than the rest.
 cold = get_option('optimization') == '0' or pgo != '' ? [] : ['optimization=1']
+# The code of commands is optimized for size, which compiles faster still.
+small = cold == [] ? [] : ['optimization=s']
 
 # Generated messages carry no sanitizer and little optimisation: they are most of what there is to compile and least of what there is to debug.
 generated = ['warning_level=0', 'werror=false', 'b_sanitize=none', 'b_ndebug=true', 'debug=false'] + cold
 
+if get_option('b_sanitize') != 'none' and not meson.is_subproject()
+  add_project_arguments('-g1', '-fno-sanitize-recover=all', language: 'cpp')
+endif
+
+if get_option('coverage')
+  # The counters are mapped from their file, so that those of a killed process are kept.
+  add_project_arguments('-fprofile-instr-generate', '-fcoverage-mapping', '-fcoverage-compilation-dir=.',
+    '-mllvm', '-runtime-counter-relocation', language: 'cpp')
+  add_project_link_arguments('-fprofile-instr-generate', language: 'cpp')
+endif
+
 if get_option('fuzz')
+  add_project_arguments('-fsanitize=fuzzer-no-link', language: 'cpp')
+  add_project_link_arguments('-fsanitize=fuzzer-no-link', language: 'cpp')
   # A relative path, so that ccache can share objects between checkouts.
   test_dir = run_command('realpath', '--relative-to', meson.project_build_root(), 'test', check: true).stdout().strip()
   add_project_arguments('-fsanitize-coverage-ignorelist=' + test_dir / 'fuzz/unreached.txt',
@@ -106,6 +125,12 @@ with_programs = get_option('programs').require(with_store, error_message: 'the p
   .disable_auto_if(meson.is_subproject()).allowed()
 with_tests = get_option('tests').require(with_programs, error_message: 'the tests need -Dprograms=enabled') \
   .disable_auto_if(meson.is_subproject()).allowed()
+if with_programs and cpp.get_id() == 'gcc' and cpp.version().version_compare('<13')
+  clang = find_program('clang++-16', 'clang++-19', 'clang++', required: false)
+  error('GCC @0@ miscompiles the coroutines of the programs. Run: CXX=@1@ meson setup @2@\n'.format(cpp.version(),
+    clang.found() ? clang.full_path() : 'clang++-16', meson.project_build_root()) +
+    'tools/dev setup installs that compiler. With -Dprograms=disabled, GCC builds the libraries alone.')
+endif
 # Of another project's installation the libraries are no part, but in its own programs.
 is_installed = not meson.is_subproject()
 # The programs load no shared library, and so run on any Linux.
@@ -164,6 +189,8 @@ if with_tests
   if dep_gtest.type_name() == 'internal'
     dep_gtest = declare_dependency(dependencies: [dep_gtest, dependency('gtest_main', include_type: 'system', default_options: others)])
   endif
+  # Optimizing a test takes longer than running it.
+  dep_gtest = declare_dependency(dependencies: dep_gtest, compile_args: ['-O0', '-U_FORTIFY_SOURCE'])
   dep_gmock = dependency('gmock', include_type: 'system', default_options: others)
   python = find_program('python3')
 endif
@@ -171,7 +198,7 @@ endif
 # Every #include names its file from the top of the tree, so an include line shows the room it reaches into.
 inc_root = include_directories('.')
 
-joined = get_option('joined')
+joined = get_option('joined') and not meson.is_subproject()
 # Each unit parses its headers and optimizes their inline functions again, so a few large units cost least.
 join = [find_program('tools/join_sources.py'), meson.project_build_root(), '14000']
 if joined
@@ -201,8 +228,8 @@ if with_programs
   subdir('top')
   subdir('tools')
 endif
-if with_tests
-  subdir('test')
-  subdir('bench')
-endif
 subdir('packaging')
+if with_tests
+  subdir('bench')
+  subdir('test')
+endif

@@ -28,7 +28,11 @@ if with_programs
     time_zones = custom_target(input: '/usr/share/zoneinfo/tzdata.zi', output: 'time_zones.cc', capture: true,
       command: [find_program('../tools/gen/time_zones.py'), '@INPUT@'])
     # mold overwrites an existing output in place. Without a filler, version 2.37 leaves old relocations in it.
-    program_dep = declare_dependency(link_args: ['-static-pie'] + cpp.get_supported_link_arguments('-Wl,--filler=0x00'),
+    link_args = ['-Wl,--filler=0x00']
+    if host_machine.cpu_family() == 'x86_64'
+      link_args += ['-Wl,--gc-sections', '-Wl,--icf=safe', '-Wl,-z,pack-relative-relocs']
+    endif
+    program_dep = declare_dependency(link_args: ['-static-pie'] + cpp.get_supported_link_arguments(link_args),
       link_whole: static_library('static_runtime', 'static_runtime.cc', time_zones, dependencies: [base_dep, dep_absl_time]))
   endif
 endif

@@ -29,7 +29,7 @@ sources += files(
   'lifecycle/doctor/diagnose_hosts.cc', 'lifecycle/doctor/diagnose_api.cc', 'lifecycle/backup/snapshot_objects.cc',
   'lifecycle/addons.cc', 'lifecycle/upgrade.cc', 'lifecycle/kubernetes_upgrade.cc', 'lifecycle/quarantine.cc')
 lifecycle_lib = static_library('hosts_lifecycle', joined ? run_command(join, sources, check: true).stdout().strip().split('\n') : sources,
-  link_with: secretbox_lib, override_options: cold, dependencies: [hosts_dep, kv_admin_dep, client_dep, dep_libyaml, dependency('zlib', include_type: 'system')])
+  link_with: secretbox_lib, override_options: small, dependencies: [hosts_dep, kv_admin_dep, client_dep, dep_libyaml, dependency('zlib', include_type: 'system')])
 lifecycle_dep = declare_dependency(link_with: lifecycle_lib, dependencies: [hosts_dep, kv_admin_dep, client_dep])
 
 # From kubeadm and back.
@@ -39,4 +39,4 @@ sources = files(
   'lifecycle/migration/rollback.cc', 'lifecycle/migration/snapshot_tail.cc', 'lifecycle/migration/static_pods.cc',
   'lifecycle/migration/stored_objects.cc', 'lifecycle/migration/rehearsal.cc')
 migration_lib = static_library('hosts_migration', joined ? run_command(join, sources, check: true).stdout().strip().split('\n') : sources,
-  override_options: cold, dependencies: lifecycle_dep)
+  override_options: small, dependencies: lifecycle_dep)

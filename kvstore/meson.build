@@ -62,5 +62,5 @@ sources = files(
   'admin/identity.cc', 'admin/import.cc', 'admin/member_id.cc', 'admin/snapshot_source.cc', 'admin/snapshots.cc', 'admin/store_call.cc',
   'admin/data_directory.cc', 'admin/etcd_directory.cc', 'admin/find_identity.cc', 'admin/known_peers.cc', 'admin/self_repair.cc', 'admin/store_session.cc')
 kv_admin_lib = static_library('kvstore_admin', joined ? run_command(join, sources, check: true).stdout().strip().split('\n') : sources,
-  override_options: cold, dependencies: [kv_restore_dep, kv_password_dep, net_dep])
+  override_options: small, dependencies: [kv_restore_dep, kv_password_dep, net_dep])
 kv_admin_dep = declare_dependency(link_with: kv_admin_lib, dependencies: [kv_restore_dep, kv_password_dep, net_dep])

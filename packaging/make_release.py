@@ -4,6 +4,12 @@
 Usage: make_release.py BUILD-DIRECTORY KUBECTL BASE-URL [ARCHITECTURE...]
 They go to BUILD-DIRECTORY/release. BASE-URL is where that directory will be served. Each further architecture has its
 cross build in BUILD-DIRECTORY-ARCHITECTURE.
+
+       make_release.py --preconditions BUILD-DIRECTORY [ARCHITECTURE...]
+Only checks the libraries, before anything is compiled.
+
+       make_release.py --tarball PACKAGE
+Only writes the tarball with the programs of a Debian package, beside it.
 """
 
 import datetime
@@ -20,7 +26,15 @@ import tarfile
 import tempfile
 import time
 
-from third_party import host_architecture, libraries, linked_packages, output, require_pinned, spdx_document
+from third_party import (
+    debian_libraries,
+    host_architecture,
+    libraries,
+    linked_packages,
+    output,
+    require_pinned,
+    spdx_document,
+)
 
 HERE = pathlib.Path(__file__).resolve().parent
 UPSTREAM_NAMES = ("etcd", "kube-apiserver", "kube-controller-manager", "kube-scheduler")
@@ -112,11 +126,28 @@ def write_rpm(files: pathlib.Path, version: str, architecture: str, out: pathlib
         shutil.move(next(pathlib.Path(work).rglob("*.rpm")), out)
 
 
-def require_security_updates(build: pathlib.Path) -> None:
+def require_current_libraries(build: pathlib.Path, *foreign: str) -> None:
     """The artifacts keep whatever flaws the host's packages have now."""
     plan = output("apt-get", "install", "--simulate", "--only-upgrade", *linked_packages(build), "ca-certificates")
     if outdated := re.findall(r"^Inst (\S+)", plan, re.M):
         sys.exit(f"the release would contain outdated libraries; run: apt-get install {' '.join(outdated)}")
+    for architecture in (host_architecture(), *foreign):
+        require_pinned(debian_libraries(build, architecture), datetime.date.today())
+
+
+def write_tarball(package: pathlib.Path, files: pathlib.Path) -> tuple[pathlib.Path, Tree, Tree]:
+    """Unpacks the package into `files`, and sets SOURCE_DATE_EPOCH. Returns the tarball, its programs and licenses."""
+    output("dpkg-deb", "-x", package, files)
+    usr = files / "usr"
+    # make_deb has given its files the commit's time.
+    os.environ["SOURCE_DATE_EPOCH"] = str(int((usr / "bin/coxctl").stat().st_mtime))
+    programs: Tree = {name: (usr / "bin" / name).read_bytes() for name in ("coxswain", "coxctl")}
+    programs |= dict.fromkeys(UPSTREAM_NAMES, "coxswain")
+    licenses: Tree = {"LICENSE": (HERE.parent / "LICENSE").read_bytes()}
+    licenses["THIRD-PARTY"] = (usr / "share/doc/coxswain/THIRD-PARTY").read_bytes()
+    tarball = package.with_name("{}-{}-linux-{}.tar.gz".format(*package.stem.split("_")))
+    tarball.write_bytes(gzip.compress(tar(under("coxswain", programs | licenses)), 6, mtime=0))
+    return tarball, programs, licenses
 
 
 def write_artifacts(build: pathlib.Path, kubectl: str, url: str, architecture: str, work: pathlib.Path) -> list[str]:
@@ -125,21 +156,11 @@ def write_artifacts(build: pathlib.Path, kubectl: str, url: str, architecture: s
     version = output(build / "tools/coxctl", "--version").split()[1]
     stem = f"coxswain-{version}-linux-{architecture}"
     os.environ["ARCHITECTURE"] = "" if architecture == host_architecture() else architecture
-    output("dpkg-deb", "-x", output(HERE / "make_deb", build, out), work / "files")
-    usr = work / "files/usr"
-    # make_deb has given its files the commit's time.
-    epoch = int((usr / "bin/coxctl").stat().st_mtime)
-    os.environ["SOURCE_DATE_EPOCH"] = str(epoch)
+    _, programs, licenses = write_tarball(pathlib.Path(output(HERE / "make_deb", build, out)), work / "files")
     write_rpm(work / "files", version, architecture, out)
-
-    programs: Tree = {name: (usr / "bin" / name).read_bytes() for name in ("coxswain", "coxctl")}
-    programs |= dict.fromkeys(UPSTREAM_NAMES, "coxswain")
-    licenses: Tree = {"LICENSE": (HERE.parent / "LICENSE").read_bytes()}
-    licenses["THIRD-PARTY"] = (usr / "share/doc/coxswain/THIRD-PARTY").read_bytes()
-    (out / f"{stem}.tar.gz").write_bytes(gzip.compress(tar(under("coxswain", programs | licenses)), 6, mtime=0))
     (out / f"{stem}.oci.tar").write_bytes(oci_image(programs, licenses, version, architecture))
 
-    created = time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime(epoch))
+    created = time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime(int(os.environ["SOURCE_DATE_EPOCH"])))
     document = spdx_document(libraries(build, architecture), stem, version, created)
     (out / f"{stem}.spdx.json").write_text(json.dumps(document, indent=2) + "\n")
     output(HERE / "make_envtest", build, work / "envtest", kubectl, url)
@@ -149,9 +170,7 @@ def write_artifacts(build: pathlib.Path, kubectl: str, url: str, architecture: s
 
 
 def main(build: pathlib.Path, kubectl: str, url: str, *foreign: str) -> None:
-    require_security_updates(build)
-    for architecture in (host_architecture(), *foreign):
-        require_pinned(libraries(build, architecture), datetime.date.today())
+    require_current_libraries(build, *foreign)
     out = build / "release"
     shutil.rmtree(out, ignore_errors=True)
     index: dict[str, list[str]] = {}  # the lines below each version
@@ -170,4 +189,10 @@ def main(build: pathlib.Path, kubectl: str, url: str, *foreign: str) -> None:
 
 
 if __name__ == "__main__":
-    main(pathlib.Path(sys.argv[1]), *sys.argv[2:])
+    if sys.argv[1] == "--preconditions":
+        require_current_libraries(pathlib.Path(sys.argv[2]), *sys.argv[3:])
+    elif sys.argv[1] == "--tarball":
+        with tempfile.TemporaryDirectory() as scratch:
+            print(write_tarball(pathlib.Path(sys.argv[2]), pathlib.Path(scratch))[0])
+    else:
+        main(pathlib.Path(sys.argv[1]), *sys.argv[2:])

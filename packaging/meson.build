@@ -61,4 +61,5 @@ foreach program : [[coxswain_exe, 'man8'], [coxctl_exe, 'man1']]
       install: true, install_dir: datadir / file[0], install_tag: 'runtime')
   endforeach
 endforeach
-alias_target('installed', archives, made, coxswain_exe, coxctl_exe)
+installed = [archives, made, coxswain_exe, coxctl_exe]
+alias_target('installed', installed)

@@ -51,7 +51,7 @@ def linked_packages(build: pathlib.Path) -> list[str]:
     paths = [word for word in shlex.split(lines) if word.startswith("/") and word.endswith(".a")]
     paths += [output(lines.split()[0], "-print-file-name=" + name) for name in IMPLICIT_ARCHIVES]
     archives = {pathlib.Path(path).resolve() for path in paths}
-    openssl = {path.resolve() for path in CACHE.glob(f"{host_architecture()}/openssl/*.a")}
+    openssl = {(CACHE / host_architecture() / "openssl" / name).resolve() for name in ("libssl.a", "libcrypto.a")}
     if "-static-pie" not in lines or not archives & openssl:
         sys.exit(f"the programs in {build} are not linked as a release; build them with tools/dev build")
     owners = output("dpkg-query", "-S", *(archives - openssl), *COMPILED_IN)
@@ -80,7 +80,8 @@ def require_pinned(contents: list[Library], today: datetime.date) -> None:
             sys.exit(f"packaging/libraries.tsv pins {library.package} to {pinned}, but {library.version} is linked")
 
 
-def libraries(build: pathlib.Path, architecture: str) -> list[Library]:
+def debian_libraries(build: pathlib.Path, architecture: str) -> list[Library]:
+    """The build need only be configured."""
     root = pathlib.Path("/") if architecture == host_architecture() else CACHE / architecture / "sysroot/root"
     release = pathlib.Path("/etc/debian_version").read_text().split(".")[0]
     query = ("dpkg-query", f"--admindir={root}/var/lib/dpkg", "-Wf", "${Version} ${source:Package}\n")
@@ -89,6 +90,11 @@ def libraries(build: pathlib.Path, architecture: str) -> list[Library]:
         version, source = output(*query, name).split()[:2]
         notice = (root / "usr/share/doc" / name / "copyright").read_text()
         found.append(Library(name, version, source, release, listed(name)["license"], notice))
+    return found
+
+
+def libraries(build: pathlib.Path, architecture: str) -> list[Library]:
+    found = debian_libraries(build, architecture)
     version, notice = ((CACHE / architecture / "openssl" / name).read_text() for name in ("version", "copyright"))
     return [*found, Library("openssl", version.strip(), "openssl", "13", "Apache-2.0", notice)]
 

@@ -1,12 +1,12 @@
 # tools: command lines and role wiring, one folder per binary.
-describe_lib = static_library('describe', 'describe.cc', override_options: cold, dependencies: [base_dep, dep_cli])
+describe_lib = static_library('describe', 'describe.cc', override_options: small, dependencies: [base_dep, dep_cli])
 
 sources = files(
   'coxswain/api_config.cc', 'coxswain/auto_tls.cc', 'coxswain/config.cc', 'coxswain/config_file.cc', 'coxswain/config_flags.cc',
   'coxswain/control_config.cc', 'coxswain/upstream_program.cc', 'coxswain/etcd_program.cc', 'coxswain/flag_values.cc',
   'coxswain/hollow_config.cc', 'coxswain/store_config.cc')
 flags_lib = static_library('flags', joined ? run_command(join, sources, check: true).stdout().strip().split('\n') : sources,
-  override_options: cold, dependencies: [lifecycle_dep, dep_cli])
+  override_options: small, dependencies: [lifecycle_dep, dep_cli])
 sources = files(
   'coxswain/api_role.cc', 'coxswain/balancer_support.cc', 'coxswain/certificate_signer.cc', 'coxswain/control_role.cc', 'coxswain/coxswain.cc',
   'coxswain/host_role.cc', 'coxswain/role_listener.cc',
@@ -24,6 +24,6 @@ sources = files(
   'coxctl/credential_commands.cc', 'coxctl/migrate_commands.cc', 'coxctl/store_client.cc', 'coxctl/top_command.cc',
   'coxctl/operation_commands.cc')
 coxctl_exe = executable('coxctl', joined ? run_command(join, sources, check: true).stdout().strip().split('\n') : sources,
-  install: true, link_with: [describe_lib, migration_lib], override_options: cold,
+  install: true, link_with: [describe_lib, migration_lib], override_options: small,
   dependencies: [program_dep, dep_cli, lifecycle_dep, scheduler_dep, top_dep])
 alias_target('bin', coxswain_exe, coxctl_exe)

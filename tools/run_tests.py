@@ -1,7 +1,8 @@
 #!/usr/bin/env python3
 """Builds and runs the tests that names select, for `tools/dev test NAME`.
 
-A name is a folder or file under test/, a Meson test, a GoogleTest suite or test, or an integration test's function.
+A name is a folder or file under test/, a Meson test, suite:NAME, a GoogleTest suite or test, or a function of an
+integration test.
 """
 
 import argparse
@@ -62,22 +63,18 @@ def sources_of(target: dict[str, Any]) -> list[pathlib.Path]:
 
 def read_tests(build: pathlib.Path) -> list[Test]:
     targets = {t["filename"][0]: t for t in json.loads((build / "meson-info/intro-targets.json").read_text())}
+    outputs = {target["id"]: path for path, target in targets.items()}
     tests = []
     for entry in json.loads((build / "meson-info/intro-tests.json").read_text()):
-        test = Test(entry["name"], entry["suite"][0].split(":")[-1], set(), [Part({entry["name"]})])
+        suites = [suite.split(":")[-1] for suite in entry["suite"]]
+        needed = {os.path.relpath(outputs[target], build) for target in entry["depends"]}
+        test = Test(entry["name"], suites[0], needed, [Part({entry["name"], *(f"suite:{s}" for s in suites)})])
         if target := targets.get(entry["cmd"][0]):
-            test.targets = {os.path.relpath(entry["cmd"][0], build)}
             test.parts[0].names |= names_of(pathlib.Path(target["defined_in"]).resolve())
             test.parts += [part for file in sources_of(target) for part in parts_of(file)]
-        else:
-            script = next(pathlib.Path(word).resolve() for word in entry["cmd"] if word.endswith(".py"))
-            test.parts += parts_of(script)
-            if test.suite == "integration":
-                used = re.findall(r'BUILD / "(.*?)"', script.read_text())
-                test.targets = {path for path in used if str(build / path) in targets}
-                test.targets.add("installed" if test.name == "package" else "bin")
-        if test.suite != "lint":
-            tests.append(test)
+        elif test.suite != "lint":
+            test.parts += parts_of(next(pathlib.Path(word).resolve() for word in entry["cmd"] if word.endswith(".py")))
+        tests.append(test)
     return tests
 
 
@@ -91,14 +88,15 @@ def select(tests: list[Test], names: set[str]) -> list[tuple[Test, list[str]]]:
     return [(test, found if all(found) else []) for test, found in matches if found]
 
 
-def passes(build: pathlib.Path, test: Test, selectors: list[str]) -> bool:
-    command = ["meson", "test", "-C", str(build), "--no-rebuild", "--verbose", "--suite", test.suite, test.name]
+def passes(build: pathlib.Path, tests: list[Test], selectors: list[str]) -> bool:
+    """Several tests run concurrently, and take no selectors."""
+    command = ["meson", "test", "-C", str(build), "--no-rebuild", "--print-errorlogs" if tests[1:] else "--verbose"]
     # The timeouts are meant for optimized code.
-    command.append("--timeout-multiplier=5")
+    command += ["--timeout-multiplier=5", f"--suite={tests[0].suite}", *(test.name for test in tests)]
     env = dict(os.environ)
-    if test.name == "behaviours":
+    if selectors and tests[0].name == "behaviours":
         command.append("--test-args=" + " ".join(selectors))
-    elif selectors and test.suite == "integration":
+    elif selectors and tests[0].suite == "integration":
         env["COXSWAIN_LAST_TEST"] = selectors[-1]
     elif selectors:
         env["GTEST_FILTER"] = ":".join(selectors)
@@ -110,6 +108,7 @@ def main() -> None:
     parser.add_argument("build", type=pathlib.Path, help=argparse.SUPPRESS)
     parser.add_argument("names", nargs="+", metavar="NAME")
     parser.add_argument("--list", action="store_true", help="Only print what the names select.")
+    parser.add_argument("--targets", action="store_true", help="Only print the build targets that they need.")
     options = parser.parse_args()
     build = options.build.resolve()
     chosen = select(read_tests(build), {os.path.normpath(name) for name in options.names})
@@ -118,11 +117,18 @@ def main() -> None:
             print(f"{test.suite}: {test.name}", *(selector.split(":")[0] for selector in selectors))
         return
     targets = sorted({target for test, _ in chosen for target in test.targets})
+    if options.targets:
+        print(*targets)
+        return
     ninja = ["ninja", "-C", str(build), "-j", os.environ.get("JOBS", "1"), *targets]
     if targets and subprocess.run(ninja, check=False).returncode != 0:
         sys.exit(1)
-    if failed := [test.name for test, selectors in chosen if not passes(build, test, selectors)]:
-        sys.exit("Failed: " + ", ".join(failed))
+    runs = [([test], selectors) for test, selectors in chosen if selectors]
+    whole = [test for test, selectors in chosen if not selectors]
+    runs += [([t for t in whole if t.suite == suite], []) for suite in dict.fromkeys(t.suite for t in whole)]
+    results = [passes(build, *run) for run in runs]
+    if not all(results):
+        sys.exit("tools/dev: some of the tests above failed")
 
 
 if __name__ == "__main__":

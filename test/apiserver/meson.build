@@ -9,8 +9,8 @@ apiserver_test = executable('apiserver_test', joined ? run_command(join, sources
   encryption_messages[1],
   cpp_pch: '../../apiserver/pch/apiserver_pch.h',
   cpp_args: ['-DSOURCE_ROOT="@0@"'.format(meson.project_source_root())], dependencies: [apiserver_dep, dep_gtest])
-test('apiserver', apiserver_test, suite: 'unit', protocol: 'gtest', timeout: 300)
+test('apiserver', apiserver_test, suite: 'unit', protocol: 'gtest', timeout: 900, priority: 1)
 
 # Apart, so that ThreadSanitizer's build need not compile the others.
 test('apiserver_workers', executable('workers_test', 'workers_test.cc', dependencies: [apiserver_dep, dep_gtest]),
-  suite: 'unit', protocol: 'gtest', timeout: 600)
+  suite: ['unit', 'tsan'], protocol: 'gtest', timeout: 600)

@@ -2,8 +2,8 @@
 # runs it on Coxswain and on a stock etcd.
 sources = files('client.cc', 'kv_test.cc', 'other_test.cc', 'watch_test.cc')
 contract_test = executable('contract_test', joined ? run_command(join, sources, check: true).stdout().strip().split('\n') : sources,
-  override_options: cold, dependencies: [kv_proto_dep, net_dep, dep_openssl, dep_gtest])
+  dependencies: [kv_proto_dep, net_dep, dep_openssl, dep_gtest])
 # The same random requests to both: test/integration/differential_test.py.
 sources = files('client.cc', 'differential_test.cc', 'differential_users_test.cc')
 differential_test = executable('differential_test', joined ? run_command(join, sources, check: true).stdout().strip().split('\n') : sources,
-  override_options: cold, dependencies: [kv_core_dep, kv_proto_dep, net_dep, dep_openssl, dep_gtest])
+  dependencies: [kv_core_dep, kv_proto_dep, net_dep, dep_openssl, dep_gtest])

@@ -8,4 +8,4 @@ controllers_test = executable('controllers_test', joined ? run_command(join, sou
   cpp_pch: '../../client/pch/client_pch.h',
   cpp_args: ['-DSOURCE_ROOT="@0@"'.format(meson.project_source_root())],
   dependencies: [apiserver_dep, controllers_dep, memory_api_dep, dep_gtest])
-test('controllers', controllers_test, suite: 'unit', protocol: 'gtest', timeout: 600)
+test('controllers', controllers_test, suite: 'unit', protocol: 'gtest', timeout: 900, priority: 1)

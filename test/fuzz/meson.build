@@ -1,6 +1,7 @@
 # Fuzz targets for what meets bytes from outside: libFuzzer programs, made by Clang (-Dfuzz=true).
 fuzz_targets = {
   'apply': [schema_dep],
+  'archive': [simulate_dep],
   'bolt': [kv_backup_dep],
   'cel': [schema_dep],
   'command': [kv_node_dep],

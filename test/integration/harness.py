@@ -21,6 +21,9 @@ BUILD = pathlib.Path(os.environ.get("COXSWAIN_BUILD", SOURCE / "build"))
 COXCTL = str(BUILD / "tools/coxctl")
 COXSWAIN = str(BUILD / "tools/coxswain")
 KUBECTL = str(SOURCE / ".cache/kubectl/kubectl")
+# Without one of these, a test program is skipped from its first use on.
+TOOLS = {"curl", "etcd", "etcdctl", "haproxy", "helm", "kubectl", "nghttp", "node", "openssl"}
+SANITIZER_REPORT = re.compile(r"ERROR: \w+Sanitizer|:\d+:\d+: runtime error: ")
 HAPROXY_USER = [] if os.getuid() == 0 else ["--user", ""]  # of coxctl haproxy-config: only root can switch users
 
 
@@ -30,9 +33,11 @@ class Failure(Exception):
 
 def run(*command, check=True, stdin=None, env=None, timeout=60, errors=False, cwd=None):
     """Runs a command; its standard output, and with errors=True what it said there. With check=False: (exit code, output and errors)."""
+    if os.path.basename(command[0]) in TOOLS:
+        require(command[0])
     done = subprocess.run([str(c) for c in command], input=stdin, capture_output=True, text=True, timeout=timeout,
                           env={**os.environ, **(env or {})}, cwd=cwd)
-    if not check:
+    if not check and not SANITIZER_REPORT.search(done.stderr):
         return done.returncode, done.stdout + done.stderr
     if done.returncode != 0:
         raise Failure(f"{' '.join(map(str, command))}\n  exit code {done.returncode}\n  {done.stdout}\n  {done.stderr}")
@@ -49,6 +54,7 @@ def scratch():
 
 def kubectl_env(config):
     """The user's own configuration and caches are neither read nor written. Without Go's collector, kubectl starts a third faster."""
+    require(KUBECTL)
     return {"KUBECONFIG": config, "KUBECACHEDIR": scratch(), "HOME": scratch(), "GOGC": "off", "GOMEMLIMIT": "1GiB"}
 
 
@@ -58,7 +64,8 @@ def kubectl(*args, config=os.devnull, **kw):
 
 def eventually(what, condition, seconds=30, pause=0.05):
     """Waits until condition() is true (an exception counts as not yet); fails with the last reason."""
-    until = time.monotonic() + seconds
+    began = time.monotonic()
+    until = began + seconds
     last = None
     while True:
         try:
@@ -70,7 +77,8 @@ def eventually(what, condition, seconds=30, pause=0.05):
             last = e
         if time.monotonic() > until:
             raise Failure(f"not within {seconds} s: {what}; last: {last}")
-        time.sleep(pause)
+        # A long wait polls less often, and leaves the CPU to what it waits for.
+        time.sleep(min(max(pause, (time.monotonic() - began) / 8), 10 * pause, pause + 0.5))
 
 
 def equal(got, wanted, what=""):
@@ -85,6 +93,28 @@ def contains(text, wanted):
 
 class Skip(Exception):
     """The machine cannot do what the test needs."""
+
+
+class Missing(Skip):
+    """The same, and the later tests, which would go on from this one, cannot run either."""
+
+
+def require(*paths):
+    for path in paths:
+        if not (os.path.exists(path) if os.path.isabs(path) else shutil.which(path, path=os.environ["PATH"] + ":/usr/sbin")):
+            raise Missing(f"{path} is not installed; run tools/dev setup")
+
+
+def skip_program(kind, error, trace):
+    """For a Skip before the first test."""
+    if isinstance(error, Skip):
+        print(f"1..0 # SKIP {error}")
+        sys.exit(0)
+    sys.__excepthook__(kind, error, trace)
+
+
+if "COXSWAIN_MAY_SKIP" in os.environ:
+    sys.excepthook = skip_program
 
 
 def grpc(client, path, message=b"", **metadata):
@@ -137,6 +167,8 @@ class Cluster:
     expects_crashes = False
 
     def __init__(self, *flags, program=COXCTL):
+        if "--haproxy" in flags:
+            require("haproxy")
         self.log_offsets = {}
         clusters.append(self)
         self.root = tempfile.mkdtemp(prefix="coxswain-test-")
@@ -177,7 +209,7 @@ class Cluster:
                 lines = file.read().splitlines()
                 self.log_offsets[log] = file.tell()
             for line in lines:
-                if ROLE_FORBIDDEN.search(line) or (ROLE_CRASH.search(line) and not self.expects_crashes):
+                if ROLE_FORBIDDEN.search(line) or SANITIZER_REPORT.search(line) or (ROLE_CRASH.search(line) and not self.expects_crashes):
                     raise Failure(f"{log}: {line}")
 
     def close(self):
@@ -190,15 +222,18 @@ def main(tests):
     if last := os.environ.get("COXSWAIN_LAST_TEST"):
         tests = tests[: [test.__name__ for test in tests].index(last) + 1]
     print(f"1..{len(tests)}")
-    bad = False
+    bad, missing = False, None
     for i, test in enumerate(tests, 1):
         began = time.monotonic()
         try:
+            if missing:
+                raise missing
             test()
             for cluster in clusters:
                 cluster.check_logs()
             print(f"ok {i} - {test.__name__} ({time.monotonic() - began:.1f} s)", flush=True)
         except Skip as e:
+            missing = e if isinstance(e, Missing) else None
             print(f"ok {i} - {test.__name__} # SKIP {e}", flush=True)
         except Exception:  # noqa: BLE001: whatever it is, the test failed
             bad = True

@@ -4,7 +4,27 @@ integration_env.set('COXSWAIN_BUILD', meson.project_build_root())
 # As on a host with four cores, whatever this one has.
 integration_env.set('COXSWAIN_API_WORKERS', '3')
 integration_env.set('COXSWAIN_SOURCE', meson.project_source_root())
+# A program that lacks a tool is skipped. CI counts that as a failure.
+integration_env.set('COXSWAIN_MAY_SKIP', '1')
 in_own_network = find_program('in_own_network')
+
+# A client by stock gRPC, generated from the store's .proto files; only where Debian's libgrpc++-dev and
+# protobuf-compiler-grpc are.
+dep_grpc = dependency('grpc++', static: false, required: false, include_type: 'system')
+grpc_client = []
+if dep_grpc.found() and grpc_cpp_plugin.found()
+  grpc_client = executable('grpc_client', 'grpc_client.cc', kv_grpc_sources, build_by_default: false,
+    dependencies: [kv_proto_dep, dep_grpc],
+    override_options: ['warning_level=0', 'werror=false', 'b_sanitize=none', 'optimization=0'])
+endif
+alias_target('clients', grpc_client, chaos_client, check_history, contract_test, differential_test)
+
+# What the tests run besides the two programs.
+programs = [coxswain_exe, coxctl_exe]
+also_runs = {'chaos': check_history, 'contract': contract_test, 'differential': differential_test, 'grpc_client': grpc_client,
+  'history': chaos_client, 'overload': flood, 'package': get_variable('installed', []), 'slow_hosts': check_history}
+# CI repeats these with ASan and UBSan, because the code that they reach has no unit test.
+sanitized = ['command_line', 'simulate_inputs', 'simulate_model', 'top']
 # These start first, so that the run does not end with one of them alone.
 long_ones = ['hosts', 'differential', 'etcd_auth', 'package', 'migration']
 foreach name : ['etcd_api', 'etcd_auth', 'member', 'leadership', 'etcd_breadth', 'kubectl', 'apply', 'failover', 'command_line', 'breakage',
@@ -16,28 +36,28 @@ foreach name : ['etcd_api', 'etcd_auth', 'member', 'leadership', 'etcd_breadth',
     'dual_stack_controllers', 'devices', 'upstream_flags', 'revocation', 'hardening', 'migration', 'migration_systemd', 'egress', 'limits', 'launchers', 'local_cluster', 'simulate',
     'simulate_inputs', 'simulate_model', 'simulate_check', 'simulate_gate', 'cluster_run', 'old_objects', 'write_semantics', 'api_surface', 'emulation',
     'object_invariants', 'tenants']
-  test(name, in_own_network, args: [python.full_path(), files(name + '_test.py')], suite: 'integration', protocol: 'tap', timeout: 600,
+  test(name, in_own_network, args: [python.full_path(), files(name + '_test.py')], protocol: 'tap', timeout: 600,
+    suite: ['integration'] + (name in sanitized ? ['asan'] : []), depends: [programs, also_runs.get(name, [])],
     env: integration_env, priority: name in long_ones ? 1 : 0)
 endforeach
 # What upstream's conformance tests check of a master, by their names.
 test('behaviours', in_own_network, args: [python.full_path(), files('../behaviours/run.py')], suite: 'integration', protocol: 'tap', timeout: 600,
-  env: integration_env, priority: 1)
+  depends: programs, env: integration_env, priority: 1)
 # The same on an API server whose store is elsewhere, with controllers that come by HTTP.
 foreach store : ['store', 'etcd']
   foreach name : ['kubectl', 'custom_resources']
     test(name + '_' + store, in_own_network, args: [python.full_path(), files(name + '_test.py'), store], suite: 'integration', protocol: 'tap', timeout: 300,
-      env: integration_env)
+      depends: programs, env: integration_env)
   endforeach
 endforeach
+# Backups to an S3 server, the VIP, upgrades and add-ons.
+foreach name : ['s3', 'vip', 'upgrade', 'addons']
+  test(name, in_own_network, args: [python.full_path(), files('../conformance/operations' / name + '.py')], suite: 'integration',
+    protocol: 'tap', timeout: 900, depends: programs, env: integration_env, priority: 1)
+endforeach
 
-# A client by stock gRPC, generated from the store's .proto files; only where Debian's libgrpc++-dev and
-# protobuf-compiler-grpc are.
-dep_grpc = dependency('grpc++', static: false, required: false, include_type: 'system')
-if dep_grpc.found() and grpc_cpp_plugin.found()
-  grpc_client = executable('grpc_client', 'grpc_client.cc', kv_grpc_sources, build_by_default: false,
-    dependencies: [kv_proto_dep, dep_grpc],
-    override_options: ['warning_level=0', 'werror=false', 'b_sanitize=none', 'optimization=0'])
-  alias_target('clients', grpc_client, chaos_client, check_history, contract_test, differential_test)
-else
-  alias_target('clients', chaos_client, check_history, contract_test, differential_test)
+# A sanitized coxctl migrates to the release build's server, which can bear the test's load.
+if get_option('release') != ''
+  test('migration_coxctl', find_program('with_server'), suite: 'asan', protocol: 'tap', timeout: 900, env: integration_env, priority: 1,
+    args: [coxctl_exe, get_option('release') / 'tools/coxswain', in_own_network.full_path(), python.full_path(), files('migration_test.py')])
 endif

@@ -13,10 +13,11 @@ import shlex
 import shutil
 import signal
 import subprocess
+import sys
 import tempfile
 import threading
 
-from harness import BUILD, COXCTL, KUBECTL, SOURCE, Failure, Skip, contains, equal, eventually, free_port, main, run
+from harness import BUILD, COXCTL, KUBECTL, SOURCE, Failure, Missing, Skip, contains, equal, eventually, free_port, main, run
 
 root = pathlib.Path(tempfile.mkdtemp(prefix="coxswain-test-"))
 atexit.register(shutil.rmtree, root, ignore_errors=True)
@@ -120,6 +121,8 @@ def install(version):
 
 def the_package_is_made_of_what_is_built():
     global machine
+    if "INTERP" in run("readelf", "--segments", COXCTL):
+        raise Missing("packages are made of the static programs of tools/dev build")
     share = root / "share"
     fast = {"DPKG_DEB_COMPRESSOR_TYPE": "gzip", "DPKG_DEB_COMPRESSOR_LEVEL": "1"}
     new = pathlib.Path(run(SOURCE / "packaging/make_deb", BUILD, share, env=fast, timeout=120).strip())
@@ -131,6 +134,9 @@ def the_package_is_made_of_what_is_built():
     old = share / new.name.replace(version, OLD)
     run("dpkg-deb", "-b", root / "old", old, env=fast)
     packages.update(old=old, new=new)
+    tarball = run(sys.executable, SOURCE / "packaging/make_release.py", "--tarball", new, timeout=240).strip()
+    run("tar", "-xf", tarball, "-C", root)
+    contains(run(root / "coxswain/coxswain", "--version"), version)
     equal(run("dpkg-deb", "-f", new, "Depends").strip(), "")
     run("dpkg", "--compare-versions", version, "gt", "0.1.0")  # of all earlier releases
     equal((root / "old/DEBIAN/conffiles").exists(), False, "configuration files, which would be the cluster's")

@@ -8,4 +8,4 @@ raft_test = executable('raft_test', joined ? run_command(join, sources, check: t
   files('../sim/sim_disk.cc', '../sim/world.cc'),
   cpp_args: ['-DRAFT_TRACES="@0@"'.format(meson.project_source_root() / 'test/data/raft'), '-Wno-conversion', '-Wno-shadow'],
   dependencies: [raft_wal_dep, raft_wire_dep, dep_protobuf, dep_gtest])
-test('raft', raft_test, suite: 'unit', protocol: 'gtest', timeout: 180)
+test('raft', raft_test, suite: ['unit', 'tsan'], protocol: 'gtest', timeout: 180)

@@ -53,7 +53,7 @@ REFERENCE = "".join(page.read_text() for page in PAGES if page.parent.name == "r
 SCRIPTS = "".join(
     file.read_text()
     for file in FILES
-    if file.name in ("dev", "main.cc")
+    if file.name in ("dev", "suites.txt", "main.cc")
     or (file.suffix == ".py" and file.relative_to(ROOT).parts[-2] in ("bench", "chaos", "conformance", "nodes"))
 )
 KNOWN_FLAGS = {"--help", "--version", *FLAG.findall(f"{REFERENCE} {SCRIPTS} {FOREIGN_FLAGS}")}

@@ -52,7 +52,7 @@ def room_of(path):
     return path.split("/")[0]
 
 
-for file in sorted(ROOT.glob("*/**/*")):
+for file in sorted(file for room in ALLOWED for file in (ROOT / room).rglob("*")):
     name = str(file.relative_to(ROOT))
     room = room_of(name)
     if file.suffix not in (".h", ".cc") or room not in ALLOWED:

@@ -1,4 +1,8 @@
 test('tidy', python, args: files('check_tree.py'), suite: 'tidy', protocol: 'tap')
 test('docs', python, args: files('check_docs.py'), suite: 'tidy', protocol: 'tap')
-test('lint', python, args: [files('lint.py'), meson.project_build_root()], suite: 'lint', protocol: 'tap', timeout: 1800, priority: 2, env: {'JOBS': '1'})
+test('format', python, args: [files('lint.py'), '--quick'], suite: 'tidy', protocol: 'tap', timeout: 300)
+test('lint', python, args: [files('lint.py'), meson.project_build_root()], suite: 'lint', protocol: 'tap', timeout: 0,
+  depends: [api_proto_targets, kv_proto_sources, audit_policy, config_files, encryption_messages, signer_messages, otlp_messages,
+    scheduler_configuration, report_page])
+test('tooling', python, args: files('tooling_test.py'), suite: 'integration', protocol: 'tap', timeout: 300)
 test('test_names', python, args: [files('test_names.py'), meson.project_build_root()], suite: 'tidy', protocol: 'tap', timeout: 120)

@@ -15,7 +15,7 @@ import time
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "integration"))
 import https_server
-from harness import SOURCE, contains, equal, eventually, main, run
+from harness import SOURCE, contains, equal, eventually, main, require, run
 from host_cluster import ROOT, Node, replaced, start
 
 S3_PORT = 8333
@@ -90,6 +90,7 @@ def snapshots_are_uploaded_and_only_the_own_old_ones_deleted() -> None:
         "-master.telemetry=false",
     )
     command = [SOURCE / ".cache/seaweedfs/bin/weed", "server", *flags, "-s3", f"-s3.config={ROOT}/s3.json"]
+    require(command[0])
     atexit.register(subprocess.Popen(command, cwd=ROOT, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL).kill)
     eventually("SeaweedFS creates a bucket", lambda: put_empty("backups"), 90, 1)
     others = ["cp-2-20200101T000000Z.db", "cp-1.db", "cp-20200101T000000Z.db", f"{1:016}-cp-20200101T000000Z.db"]

@@ -1,0 +1,144 @@
+# shellcheck shell=bash
+# The build directories, and the Meson options of each.
+
+# configure DIR: sets it up, again if the compiler, the options or the optional libraries have changed.
+configure() {
+    local dir=$1 options CXX=$CXX
+    local sanitizers=("-Db_sanitize=address,undefined" -Dplanted_bugs=true -Dfuzz=true)
+    case $dir in
+        # conda-forge has only shared libraries.
+        build) options=(-Dtests=disabled)
+            [ -n "$CONDA" ] || options=(-Dprefer_static=true -Dopenssl="$(openssl_directory)" ${PROFILE:+"-Dpgo=$PROFILE"}) ;;
+        # For a first look, so without ccache, which is empty then.
+        build-quick) options=(-Doptimization=0 -Dcpp_args=-w -Db_staticpic=false -Dtests=disabled) CXX="$CCACHE_PREFIX ${CXX#ccache }" ;;
+        build-dev) options=(-Doptimization=0 -Djoined=false -Db_pch=true) ;;
+        build-lint) options=(-Doptimization=0 -Djoined=false) ;;
+        build-asan) options=(-Doptimization=0 "${sanitizers[@]}" -Drelease="$PWD/build") ;;
+        build-tsan) options=(-Doptimization=0 -Db_sanitize=thread -Drelease="$PWD/build") ;;
+        build-races) options=(-Doptimization=1 -Db_sanitize=thread) ;;
+        # Tracing comparisons does not help a grammar.
+        build-fuzz) options=(-Doptimization=1 "${sanitizers[@]}" -Dcpp_args=-fno-sanitize-coverage=trace-cmp) ;;
+        build-planted) options=(-Dplanted_bugs=true) ;;
+        build-coverage) options=(-Doptimization=0 -Dcoverage=true) ;;
+        build-train) options=(-Dpgo=generate) ;;
+        # The last two options keep variables out of the GOT, of which static glibc can address only 4,096 entries on arm64.
+        build-arm64) options=(--cross-file .cache/arm64/cross.ini -Dprefer_static=true -Dopenssl="$PWD/.cache/arm64/openssl"
+            -Dtests=disabled -Db_staticpic=false -Dcpp_args=-fdirect-access-external-data) ;;
+    esac
+    local asked
+    asked="$CXX ${options[*]} ${CXXFLAGS:-} $(pkg-config --list-package-names | grep -xE 'benchmark|grpc\+\+' | sort | xargs || true)"
+    [ "$(cat "$dir/asked" 2>/dev/null)" != "$asked" ] || [ ! -f "$dir/build.ninja" ] || return 0
+    # Only Meson's state is removed: build/ may contain a cluster.
+    rm -rf "$dir/meson-private" "$dir/build.ninja"
+    meson setup "$dir" "${options[@]}" >&2
+    echo "$asked" >"$dir/asked"
+}
+
+# compile DIR TARGET...: a target suite:NAME stands for all that the tests of that Meson suite need.
+compile() {
+    local dir=$1 targets=("${@:2}")
+    shared_messages "$dir"
+    configure "$dir"
+    if [[ $2 = suite:* ]]; then
+        run_ninja "$dir" build.ninja
+        read -ra targets < <(python3 tools/run_tests.py --targets "$@")
+    fi
+    run_ninja "$dir" "${targets[@]}"
+}
+
+# The sanitizer builds link the release build's messages.
+shared_messages() {
+    [[ $1 = *build-[at]san* ]] || return 0
+    [ -f build/build.ninja ] || configure build
+    run_ninja build api/proto/libapi_proto.a
+}
+
+run_ninja() {
+    [ "$(df --output=avail -m "$1" | tail -1)" -ge 2000 ] || fail "a build needs 2 GB of free space in $PWD/$1"
+    flock "$1" ninja -j "$JOBS" -C "$@" >&2
+}
+
+# release [TARGET...]: builds in build/, as the packages are built.
+release() {
+    local PROFILE=""
+    need @compiler
+    case "${PGO:-0}" in
+        0) ! grep -qs -- -Dpgo= build/asked || say "rebuilding without profile-guided optimization, because PGO is not 1" ;;
+        1) train ;;
+        *) usage "PGO must be 0 or 1, not '$PGO'" ;;
+    esac
+    configure build
+    if [ -n "$CONDA" ]; then
+        clean_after_update build "$(cat tools/environment.yml)"
+    else
+        [ "$(openssl_directory)/version" -nt packaging/make_openssl ] || build_openssl "$(dpkg --print-architecture)"
+        clean_after_update build "$(dpkg-query -W "${LIBRARIES[@]}" libc6-dev "libstdc++-$GCC-dev"; cat "$(openssl_directory)/recipe")"
+    fi
+    compile build "${@:-bin}"
+    link_programs build
+}
+
+# build/bin links to the binaries that were built last.
+link_programs() {
+    mkdir -p build/bin
+    for p in coxswain coxctl; do [ ! -x "$1/tools/$p" ] || ln -sfr "$1/tools/$p" "build/bin/$p"; done
+}
+
+# Trains an instrumented build if it has changed, and sets PROFILE.
+train() {
+    [ -z "$CONDA" ] || usage "PGO=1 is not supported with TOOLCHAIN=conda"
+    need nghttp2-server @clients @sanitizers
+    compile build-train bin bench/api_load bench/etcd_load
+    # Ninja does not track the profile's contents, so each one has another name.
+    PROFILE=$PWD/build-train/$(cat build-train/tools/coxswain bench/*.py | md5sum | cut -c1-12).profdata
+    [ ! -f "$PROFILE" ] || return 0
+    say "running the training workloads"
+    rm -f build-train/*.profdata
+    PATH=/usr/lib/llvm-$LLVM/bin:$PATH python3 bench/train.py build-train "$PROFILE" >&2
+}
+
+# clean_after_update DIR VERSIONS: packages keep their files' old times, so Ninja alone would link the outdated library.
+clean_after_update() {
+    [ "$(cat "$1/library-versions" 2>/dev/null)" != "$2" ] || return 0
+    if [ -f "$1/library-versions" ]; then
+        rm -rf "$1"/packaging/man[18] "$1"/joined/*.pch  # Ninja cannot remove an output that is a directory
+        run_ninja "$1" -t clean
+    fi
+    echo "$2" >"$1/library-versions"
+}
+
+openssl_directory() { echo "$PWD/.cache/$(dpkg --print-architecture)/openssl"; }
+
+# build_openssl ARCHITECTURE COMPILER-FLAG...: builds it again if there is an update.
+build_openssl() {
+    say "building OpenSSL for $1"
+    packaging/make_openssl ".cache/$1/openssl" "$1" "clang-$LLVM" "${@:2}"
+}
+
+# The release binaries for arm64, in build-arm64, with the libraries that packaging/make_sysroot has unpacked.
+cross_release() {
+    local cache=$PWD/.cache/arm64 libraries=usr/lib/aarch64-linux-gnu
+    local root=$cache/sysroot/root
+    # Relative to OpenSSL's source directory, because the library records its compiler flags.
+    build_openssl arm64 --target=aarch64-linux-gnu --sysroot=../../sysroot/root
+    cat >"$cache/cross.ini" <<TEXT
+[binaries]
+cpp = ['ccache', 'clang++-$LLVM', '--target=aarch64-linux-gnu', '--sysroot=$root']
+cpp_ld = 'mold'
+ar = 'aarch64-linux-gnu-ar'
+pkgconfig = 'pkg-config'
+[properties]
+sys_root = '$root'
+pkg_config_libdir = ['$root/$libraries/pkgconfig', '$root/usr/share/pkgconfig']
+boost_includedir = '$root/usr/include'
+boost_librarydir = '$root/$libraries'
+[host_machine]
+system = 'linux'
+cpu_family = 'aarch64'
+cpu = 'aarch64'
+endian = 'little'
+TEXT
+    configure build-arm64
+    clean_after_update build-arm64 "$(cat "$cache/sysroot/unpacked")"
+    compile build-arm64 bin
+}

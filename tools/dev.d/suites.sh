@@ -1,0 +1,50 @@
+# shellcheck shell=bash
+# Runs the benchmarks and the long suites that suites.txt lists.
+
+list_suites() { awk -F'|' -v command="$1" '$1 == command { printf "      %-17s %s\n", $2, $5 }' tools/dev.d/suites.txt; }
+
+# run_suite COMMAND DIRECTORY [NAME] ARGUMENT...: without a name, the command's first suite.
+run_suite() {
+    local command=$1 directory=$2 name="" row needs program
+    shift 2
+    [[ ${1:--} = -* ]] || { name=$1; shift; }
+    row=$(grep -m1 -F "$command|${name:+$name|}" tools/dev.d/suites.txt) || usage "$command has no suite '$name'; see tools/dev help"
+    IFS='|' read -r _ name needs program _ <<<"$row"
+    # shellcheck disable=SC2086
+    need $needs
+    case $command/$name in
+        */facts | */metrics-server | */micro) ;;
+        bench/*) need @clients; release bin bench/{api_load,etcd_load,flood,grpc_echo} ;;
+        *) need @clients; release ;;
+    esac
+    [[ ${program:=$name.py} != *.py ]] || exec python3 "$directory/$program" "$@"
+    "$program" "$@"
+}
+
+run_micro() { release bench/micro/micro; build/bench/micro/micro "$@"; }
+run_emulation() { KUBERNETES_VERSION=${KUBERNETES_VERSION:-1.34} python3 test/conformance/emulation.py "$@"; }
+run_load() { test/integration/in_own_network python3 test/conformance/load.py "$@"; }
+
+run_operations() {
+    local file bad=0
+    for file in test/integration/{balancer,cluster_spec,restore_in_place}_test.py test/conformance/operations/*.py; do
+        test/integration/in_own_network python3 "$file" --long || bad=1
+    done
+    python3 test/integration/migration_test.py 2 --chain || bad=1
+    python3 test/integration/migration_test.py 3 --raise || bad=1
+    python3 test/integration/migration_test.py 2 --external-ca || bad=1
+    return $bad
+}
+
+# What authors of operators install, unchanged, on clusters of ours.
+OPERATORS=(controller-runtime metrics-server kubebuilder cert-manager kueue cloud-controller)
+run_operators() {
+    local name bad=0
+    for name in "${@:-${OPERATORS[@]}}"; do
+        [[ " ${OPERATORS[*]} " = *" $name "* ]] || usage "unknown operator '$name'; expected one of: ${OPERATORS[*]}"
+        say "$name"
+        [ "$name" != kueue ] || need @nodes
+        python3 "test/conformance/operators/${name//-/_}.py" || bad=1
+    done
+    return $bad
+}
