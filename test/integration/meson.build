@@ -26,7 +26,7 @@ also_runs = {'chaos': check_history, 'contract': contract_test, 'differential': 
 # CI repeats these with ASan and UBSan, because the code that they reach has no unit test.
 sanitized = ['command_line', 'simulate_inputs', 'simulate_model', 'top']
 # These start first, so that the run does not end with one of them alone.
-long_ones = ['hosts', 'differential', 'etcd_auth', 'package', 'migration']
+long_ones = ['hosts', 'host_sequences', 'differential', 'etcd_auth', 'package', 'migration']
 foreach name : ['etcd_api', 'etcd_auth', 'member', 'leadership', 'etcd_breadth', 'kubectl', 'apply', 'failover', 'command_line', 'breakage',
     'doctor', 'balancer', 'failure_detectors', 'slow_hosts', 'cluster_spec', 'host_sequences', 'restore_in_place',
     'damage', 'empty_disk', 'repair', 'full_disk', 'snapshot', 'import', 'health_metrics', 'etcdctl', 'etcd3', 'grpc_client', 'tls', 'history', 'contract', 'differential', 'others_faults',

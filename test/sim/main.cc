@@ -53,12 +53,15 @@ void plant([[maybe_unused]] const std::string& name) {
 // simulator changes, an outdated entry only makes the search longer.
 std::uint64_t promising_seed(std::string_view bug) {
     static const std::map<std::string_view, std::uint64_t> kSeeds{
-        {"acknowledge-before-durable", 3270}, {"commit-old-term", 3131},
+        {"acknowledge-before-durable", 3282}, {"commit-old-term", 3131},
         {"emptied-votes", 3211},              {"learner-counts", 3146},
         {"snapshot-not-atomic", 3473},        {"stale-read-index", 3045},
-        {"stalled-leader-revokes", 3384},     {"tail-cut-too-far", 3188},
+        {"stalled-leader-revokes", 3408},     {"tail-cut-too-far", 3188},
         {"vote-not-synced", 3055},            {"state-takes-log", 3449},
-        {"aside-seen-early", 3078}};
+        {"aside-seen-early", 3125},           {"watch-loses-delete", 3019},
+        {"vote-for-old-log", 3011},           {"rolled-back-votes", 3026},
+        {"election-starts-over", 3032},       {"read-starts-over", 3016},
+        {"control-behind-bulk", 3024}};
     const auto found = kSeeds.find(bug);
     return found != kSeeds.end() ? found->second : 3001;
 }

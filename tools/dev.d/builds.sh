@@ -1,6 +1,8 @@
 # shellcheck shell=bash
 # The build directories, and the Meson options of each.
 
+PROFILE=""  # of PGO=1, once release has trained it
+
 # configure DIR: sets it up, again if the compiler, the options or the optional libraries have changed.
 configure() {
     local dir=$1 options CXX=$CXX
@@ -60,7 +62,6 @@ run_ninja() {
 
 # release [TARGET...]: builds in build/, as the packages are built.
 release() {
-    local PROFILE=""
     need @compiler
     case "${PGO:-0}" in
         0) ! grep -qs -- -Dpgo= build/asked || say "rebuilding without profile-guided optimization, because PGO is not 1" ;;
