@@ -63,7 +63,10 @@ std::int64_t seconds_of(const ASN1_TIME* time) {
 base::Result<std::int64_t> use_certificate(SSL_CTX* ctx, const PemSource& cert_source,
                                            const PemSource& key_source) {
     TRY(const std::string cert_pem, load_pem(cert_source));
-    TRY(const std::string key_pem, load_pem(key_source));
+    // A file with both may be replaced between two reads.
+    const bool is_one_file = !key_source.file.empty() && key_source.file == cert_source.file;
+    TRY(const std::string key_pem,
+        is_one_file ? base::Result<std::string>(cert_pem) : load_pem(key_source));
     std::vector<CertPtr> chain = all_certificates(cert_pem);
     if (chain.empty())
         return base::invalid_argument(
