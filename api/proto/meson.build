@@ -49,8 +49,6 @@ foreach name : api_proto_names
   api_proto_files += files(name + '.proto')
 endforeach
 
-# No sanitizer instruments the messages, so those builds can take the release build's.
-shared = get_option('release')
 api_proto_sources = []
 api_proto_headers = []
 foreach name : api_proto_names
@@ -58,7 +56,7 @@ foreach name : api_proto_names
     input: name + '.proto',
     output: [name + '.pb.cc', name + '.pb.h'],
     depend_files: api_proto_files,
-    command: (shared == '' ? protoc_command : protoc_for_speed) + ['api/proto/' + name + '.proto'])
+    command: protoc_command + ['api/proto/' + name + '.proto'])
   api_proto_sources += target
   api_proto_headers += target[1]
 endforeach
@@ -66,9 +64,9 @@ api_proto_targets = api_proto_sources
 if joined
   api_proto_sources = run_command(join, api_proto_files, check: true).stdout().strip().split('\n') + api_proto_headers
 endif
-api_proto_lib = shared != '' ? [] : static_library('api_proto', api_proto_sources,
+api_proto_lib = static_library('api_proto', api_proto_sources,
   cpp_pch: 'pch/proto_pch.h',
   include_directories: inc_root, dependencies: [dep_protobuf],
   override_options: generated)
-api_proto_dep = declare_dependency(link_with: api_proto_lib, link_args: shared == '' ? [] : shared / 'api/proto/libapi_proto.a',
-  sources: api_proto_headers, include_directories: inc_root, dependencies: [dep_protobuf])
+api_proto_dep = declare_dependency(link_with: api_proto_lib, sources: api_proto_headers,
+  include_directories: inc_root, dependencies: [dep_protobuf])

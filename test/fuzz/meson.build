@@ -1,7 +1,7 @@
 # Fuzz targets for what meets bytes from outside: libFuzzer programs, made by Clang (-Dfuzz=true).
 fuzz_targets = {
   'apply': [schema_dep],
-  'archive': [simulate_dep],
+  'archive': [declare_dependency(sources: files('../../simulate/input/archive.cc')), net_dep, dep_re2, dependency('zlib')],
   'bolt': [kv_backup_dep],
   'cel': [schema_dep],
   'command': [kv_node_dep],

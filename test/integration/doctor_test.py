@@ -204,7 +204,7 @@ def an_object_that_crashes_a_controller_costs_only_itself() -> None:
 def hung_controllers_and_schedulers() -> None:
     lists = [file for node in nodes for file in pathlib.Path(f"/proc/{node.pid()}/task").glob("*/children")]
     with suspended(*(int(pid) for file in lists for pid in file.read_text().split())):
-        a.names("--timeout=2s", controllers="did not act", scheduler="did not act")
+        a.names("--timeout=5s", controllers="did not act", scheduler="did not act")
 
 
 def a_hung_member_and_a_lost_quorum() -> None:

@@ -320,12 +320,12 @@ def a_disk_is_full():
     """Of one of two masters, so nothing is written any more until the page is followed."""
     mount = root / "small"
     mount.mkdir()
-    code, said = run("mount", "-t", "tmpfs", "-o", "size=224m", "tmpfs", mount, check=False)
+    code, said = run("mount", "-t", "tmpfs", "-o", "size=288m", "tmpfs", mount, check=False)
     if code != 0:
         raise Skip("no permission to mount: " + said.strip())
     mounts.append(mount)
     old = mount / "old-snapshot.db"
-    old.write_bytes(bytes(64 << 20))
+    old.write_bytes(bytes(128 << 20))
     d.join(words_to_join(b.coxctl("token", "create", "--ttl", "8s")), "--state-dir", mount / "state")
     with contextlib.suppress(OSError), (mount / "others").open("wb", buffering=0) as file:
         while file.write(bytes(1 << 20)):
@@ -334,7 +334,7 @@ def a_disk_is_full():
 
     while b.coxctl("put", f"small/{len(written)}", os.urandom(50_000).hex(), check=False)[0] == 0:  # that nobody can compress
         written.append(f"small/{len(written)}")
-        equal(len(written) < 1600, True, "224 MB take no more than that")
+        equal(len(written) < 1600, True, "288 MB take no more than that")
     look, *others = page(d, "full-disk")
     follow([look])
     old.unlink()

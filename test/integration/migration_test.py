@@ -110,7 +110,9 @@ def nothing_is_lost():
 
 def has_no_faults() -> bool:
     report = json.loads(nodes[0].run("coxctl", "doctor", "-o", "json", "--timeout=20s", check=False)[1])
-    equal(([f["check"] for f in report["findings"]], report["unfinished"]), (["redundancy"] * (COUNT == 2), []), report)
+    # The hollow kubelets listen on the loopback addresses of another host.
+    found = [f["check"] for f in report["findings"] if "cannot connect to 127.16." not in f["problem"]]
+    equal((found, report["unfinished"]), (["redundancy"] * (COUNT == 2), []), report)
     return True
 
 

@@ -15,8 +15,8 @@ configure() {
         build-quick) options=(-Doptimization=0 -Dcpp_args=-w -Db_staticpic=false -Dtests=disabled) CXX="$CCACHE_PREFIX ${CXX#ccache }" ;;
         build-dev) options=(-Doptimization=0 -Djoined=false -Db_pch=true) ;;
         build-lint) options=(-Doptimization=0 -Djoined=false) ;;
-        build-asan) options=(-Doptimization=0 "${sanitizers[@]}" -Drelease="$PWD/build") ;;
-        build-tsan) options=(-Doptimization=0 -Db_sanitize=thread -Drelease="$PWD/build") ;;
+        build-asan) options=(-Doptimization=0 "${sanitizers[@]}") ;;
+        build-tsan) options=(-Doptimization=0 -Db_sanitize=thread) ;;
         build-races) options=(-Doptimization=1 -Db_sanitize=thread) ;;
         # Tracing comparisons does not help a grammar.
         build-fuzz) options=(-Doptimization=1 "${sanitizers[@]}" -Dcpp_args=-fno-sanitize-coverage=trace-cmp) ;;
@@ -39,7 +39,6 @@ configure() {
 # compile DIR TARGET...: a target suite:NAME stands for all that the tests of that Meson suite need.
 compile() {
     local dir=$1 targets=("${@:2}")
-    shared_messages "$dir"
     configure "$dir"
     if [[ $2 = suite:* ]]; then
         run_ninja "$dir" build.ninja
@@ -48,16 +47,9 @@ compile() {
     run_ninja "$dir" "${targets[@]}"
 }
 
-# The sanitizer builds link the release build's messages.
-shared_messages() {
-    [[ $1 = *build-[at]san* ]] || return 0
-    [ -f build/build.ninja ] || configure build
-    run_ninja build api/proto/libapi_proto.a
-}
-
 run_ninja() {
     [ "$(df --output=avail -m "$1" | tail -1)" -ge 2000 ] || fail "a build needs 2 GB of free space in $PWD/$1"
-    flock "$1" ninja -j "$JOBS" -C "$@" >&2
+    ninja -j "$JOBS" -C "$@" >&2
 }
 
 # release [TARGET...]: builds in build/, as the packages are built.

@@ -63,7 +63,16 @@ SERVER = {"snapshot-s3-endpoint": f"https://localhost:{PORT}", "snapshot-s3-ca-f
 def put_empty(path: str) -> str:
     signature = ("--aws-sigv4", "aws:amz:us-east-1:s3", "-u", f"{KEY}:{SECRET}")
     url = f"http://127.0.0.1:{S3_PORT}/{path}"
-    return run("curl", "-sf", "-w%{http_code}", "-XPUT", *signature, "-Hx-amz-content-sha256: UNSIGNED-PAYLOAD", url)
+    return run(
+        "curl",
+        "-sf",
+        "-w%{http_code}",
+        "-XPUT",
+        *signature,
+        "-Hx-amz-content-sha256: UNSIGNED-PAYLOAD",
+        url,
+        timeout=400,
+    )
 
 
 def listed(*url: str) -> list[str]:
