@@ -16,6 +16,7 @@
 #include "api/proto/rbac_v1.pb.h"
 #include "api/v1.h"
 #include "base/random.h"
+#include "api/codec/raw_json.h"
 #include "test/api/all_messages.h"
 
 namespace api_test {
@@ -160,6 +161,8 @@ TEST(Json, FormsAreUpstreams) {
         EXPECT_EQ(boost::json::serialize(api::to_value(*m)), boost::json::serialize(value));
         auto again = make(d);
         ASSERT_TRUE(api::from_value(api::to_value(*m), again.get()).has_value());
+        // A parsed value does not know how raw JSON was escaped.
+        api::keep_equal_raw_json(*m, again.get());
         EXPECT_EQ(difference(*m, *again), "");
     }
 }
