@@ -43,8 +43,9 @@ TEST_P(CurlVersions, LargeBodiesBothWays) {
     ASSERT_TRUE(base::write_file_atomic(file, std::string(900'000, 'q')));
     EXPECT_EQ(go(s, "/echo", "--data-binary @" + file), std::string(900'000, 'q'));
     EXPECT_EQ(go(s, "/echo", "-H 'expect: 100-continue' -T " + file), std::string(900'000, 'q'));
+    const bool has_chunks = std::string(GetParam()) != "--http1.0";
     EXPECT_EQ(go(s, "/echo", "-H 'transfer-encoding: chunked' -T " + file),
-              std::string(900'000, 'q'));
+              has_chunks ? std::string(900'000, 'q') : "unsupported transfer encoding\n");
     EXPECT_EQ(go(s, "/stream?n=500&size=100000").size(), 50'000'000U);
     EXPECT_LT(s.seen.peak.load(), 512U << 10);
 }

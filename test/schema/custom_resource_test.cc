@@ -40,7 +40,7 @@ TEST(CustomObject, KeepsWhatItDoesNotKnow) {
     EXPECT_EQ(object.metadata().name(), "a");
     EXPECT_EQ(api::to_json(object, type),
               R"({"kind":"Widget","apiVersion":"example.com/v1","metadata":{"name":"a"},)"
-              R"("spec":{"big":9007199254740993,"list":[1,{"b":"é"}]},"status":null})");
+              R"("spec":{"big":9007199254740993,"list":[1,{"b":"\u00e9"}]},"status":null})");
     api::set_custom_fields(&object, {});
     EXPECT_EQ(api::to_json(object), R"({"metadata":{"name":"a"}})");
 }
