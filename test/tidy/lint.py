@@ -72,7 +72,8 @@ def units_of(files):
     # Each test program has helpers of its own, under names that other programs use too.
     groups = collections.defaultdict(list)
     for source in sources:
-        groups[source.name.parent if source.name.parts[0] == "test" else None].append(source)
+        program = source.name if source.name.stem.endswith("_target") else source.name.parent
+        groups[program if source.name.parts[0] == "test" else None].append(source)
     for group in groups.values():
         for unit in join_sources.units_of(group, UNIT_LINES):
             yield "\n".join(join_sources.lines_of(unit)) + "\n", [ROOT / source.name for source in unit]
