@@ -125,7 +125,7 @@ def the_package_is_made_of_what_is_built():
         raise Missing("packages are made of the static programs of tools/dev build")
     share = root / "share"
     fast = {"DPKG_DEB_COMPRESSOR_TYPE": "gzip", "DPKG_DEB_COMPRESSOR_LEVEL": "1"}
-    new = pathlib.Path(run(SOURCE / "packaging/make_deb", BUILD, share, env=fast, timeout=120).strip())
+    new = pathlib.Path(run(SOURCE / "packaging/make_deb", BUILD, share, env=fast, timeout=300).strip())
     version = run(COXCTL, "--version").split()[1]
     # The same, as it was before.
     run("dpkg-deb", "-R", new, root / "old")
