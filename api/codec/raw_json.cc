@@ -65,7 +65,7 @@ void keep_equal_raw_json(const google::protobuf::Message& old, google::protobuf:
     for (const codec::FieldInfo& f : info) {
         if (f.message == nullptr || !f.is_set(old) || !f.is_set(*object)) continue;
         if (f.map) {
-            std::map<std::string_view, const codec::Message*> before;
+            std::map<std::string, const codec::Message*> before;
             for (const codec::MapEntry& entry : f.entries(old))
                 before.emplace(entry.key, entry.message);
             for (const codec::MapEntry& entry : f.entries(*object))
