@@ -8,6 +8,7 @@
 #include <optional>
 
 #include "base/check.h"
+#include "raft/core/timeouts.h"
 #include "raft/core/types.h"
 
 namespace raft {
@@ -65,6 +66,9 @@ struct Progress {
     std::uint64_t lease_ack = 0;  // the newest round that came back with a promise
     std::uint32_t priority = 0;
     Window window;
+    Latency append;  // from sending an entry to its acknowledgement, sampled one at a time
+    Index sampled;
+    std::uint64_t sampled_at = 0;
 
     bool alive() const { return active || was_active; }
     // What comes behind it is still to be sent, or sent again.

@@ -22,7 +22,9 @@ void Core::tick_leader() {
         check_quorum();
         if (role_ != Role::kLeader) return;
     }
-    if (lead_.transferee != kNobody && ++lead_.transfer_elapsed >= timeouts_.handover())
+    if (const auto to = lead_.progress.find(lead_.transferee);
+        to == lead_.progress.end() ||
+        ++lead_.transfer_elapsed >= timeouts_.handover(to->second.append))
         lead_.transferee = kNobody;
     check_disk();
     if (role_ != Role::kLeader) return;
@@ -102,6 +104,10 @@ bool Core::send_one_append(NodeId to, Progress& p, bool even_if_empty) {
     m.commit = log_.commit();
     const Index last = m.entries.empty() ? m.index : m.entries.back().index;
     p.sent_commit = std::max(p.sent_commit, std::min(m.commit, last));
+    if (has_entries && p.sampled <= p.match) {
+        p.sampled = last;
+        p.sampled_at = now_;
+    }
     if (p.state == Progress::State::kProbe) {
         p.probe_sent = true;
     } else if (has_entries) {
@@ -315,6 +321,7 @@ void Core::handle_append_response(const Message& m) {
     if (m.reject) return handle_append_reject(m.from, p, m);
     if (m.index > log_.last_index()) return malformed();
     if (m.index < p.match && p.state == Progress::State::kReplicate) return;
+    if (p.match < p.sampled && p.sampled <= m.index) p.append.note(now_ - p.sampled_at);
     p.match = std::max(p.match, m.index);
     p.next = std::max(p.next, p.match + 1);
     if (p.state == Progress::State::kReplicate) {

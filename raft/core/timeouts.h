@@ -8,8 +8,20 @@
 #include <algorithm>
 #include <chrono>
 #include <cstdint>
+#include <utility>
 
 namespace raft {
+
+// How long something takes, in ticks. One slow sample is a stall, and does not count.
+class Latency {
+  public:
+    void note(std::uint64_t ticks) { previous_ = std::exchange(latest_, ticks); }
+    std::uint64_t ticks() const { return std::min(previous_, latest_); }
+
+  private:
+    std::uint64_t previous_ = 0;
+    std::uint64_t latest_ = 0;
+};
 
 // The timeouts that follow measurements. All values are in ticks.
 class Timeouts {
@@ -18,11 +30,8 @@ class Timeouts {
 
     // The longest round trip to another voter.
     void note_round_trip(std::uint64_t ticks) { round_trip_ = bounded(ticks); }
-    // How long the latest write took to become durable. One slow write is a stall, not a slow disk.
-    void note_write(std::uint64_t ticks) {
-        write_ = std::min(latest_write_, bounded(ticks));
-        latest_write_ = bounded(ticks);
-    }
+    // How long the latest write took to become durable.
+    void note_write(std::uint64_t ticks) { write_.note(ticks); }
     // This member stands for election in another term.
     void note_candidacy() { candidacies_ = std::min(candidacies_ + 1, kMaxCandidacies); }
     void note_leader() { candidacies_ = 0; }
@@ -38,9 +47,14 @@ class Timeouts {
     // When a read index is requested again. The earlier request stays valid.
     std::uint32_t read_retry() const { return election_ / 2 + 2 * round_trip_; }
     // What slowness adds to a failover: pre-vote, vote, first entry and the repeated request.
-    std::uint32_t failover_delay() const { return 4 * (round_trip_ + write_); }
+    std::uint32_t failover_delay() const { return 4 * (round_trip_ + bounded(write_.ticks())); }
     // For a change of leader, once it has begun.
     std::uint32_t handover() const { return election_ + failover_delay(); }
+    // The same towards a member that takes this long to acknowledge an entry. Its disk may be
+    // slower than ours.
+    std::uint32_t handover(Latency append) const {
+        return std::max(handover(), election_ + 4 * bounded(append.ticks()));
+    }
 
   private:
     static constexpr std::uint32_t kMaxCandidacies = 4;
@@ -51,8 +65,7 @@ class Timeouts {
 
     std::uint32_t election_;
     std::uint32_t round_trip_ = 0;
-    std::uint32_t write_ = 0;
-    std::uint32_t latest_write_ = 0;
+    Latency write_;
     std::uint32_t candidacies_ = 0;
 };
 
