@@ -61,6 +61,21 @@ def absolute(text: str) -> pathlib.Path:
     return pathlib.Path(text).absolute()
 
 
+def add_programs(parser: argparse.ArgumentParser) -> None:
+    add = parser.add_argument
+    add("--bin", type=absolute, default=SOURCE / "build/tools", help="directory of coxswain and coxctl")
+    add(
+        "--kubernetes", type=absolute, default=SOURCE / ".cache/kubernetes/bin", help="directory of upstream's programs"
+    )
+    add("--etcd", type=absolute, default=SOURCE / ".cache/etcd/etcd", help="upstream's datastore")
+
+
+def require(parser: argparse.ArgumentParser, *needed: pathlib.Path) -> None:
+    for program in needed:
+        if not os.access(program, os.X_OK):
+            parser.error(f"{program} is missing: use tools/dev bench, or see --help for other paths")
+
+
 def parse_options(arguments: list[str]) -> argparse.Namespace:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     add = parser.add_argument
@@ -81,12 +96,8 @@ def parse_options(arguments: list[str]) -> argparse.Namespace:
     ):
         add(flag, type=positive, default=default, help=text + " (default: %(default)s)")
     add("--set", action="append", default=[], metavar="'KEY: VALUE'", help="a line for each member's configuration")
-    add("--bin", type=absolute, default=SOURCE / "build/tools", help="directory of coxswain and coxctl")
+    add_programs(parser)
     add("--api-load", type=absolute, default=SOURCE / "build/bench/api_load", help="the client that sends the reads")
-    add(
-        "--kubernetes", type=absolute, default=SOURCE / ".cache/kubernetes/bin", help="directory of upstream's programs"
-    )
-    add("--etcd", type=absolute, default=SOURCE / ".cache/etcd/etcd", help="upstream's datastore")
     add("--results", type=absolute, metavar="FILE", help="save the runs as JSON, and keep those that FILE already has")
     add("--plots", type=absolute, default=SOURCE / "build/bench-cluster", help="directory for an SVG file of each run")
     add("-o", "--output", choices=["table", "json"], default="table", help="with json, the tables go to stderr")
@@ -98,9 +109,7 @@ def parse_options(arguments: list[str]) -> argparse.Namespace:
     needed = [options.bin / "coxswain", options.bin / "coxctl"]
     needed += [options.etcd, options.kubernetes / "kube-apiserver"] if "upstream" in options.scenarios else []
     needed += [options.api_load] if "workers" in options.scenarios else []
-    for program in needed:
-        if not os.access(program, os.X_OK):
-            parser.error(f"{program} is missing: run tools/dev bench cluster, or see --help for other paths")
+    require(parser, *needed)
     return options
 
 

@@ -48,10 +48,11 @@ class Access:
     admin_pair: str
 
 
-def key_pair(path: pathlib.Path, subject: str, *flags: str, ca: str = "") -> str:
+def key_pair(path: pathlib.Path, subject: str, *flags: str, ca: str = "", is_rsa: bool = False) -> str:
     """Without `ca`, the certificate is a self-signed CA."""
     pair = str(path)
-    key = ["-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-keyout", pair + ".key"]
+    kind = ["rsa:2048"] if is_rsa else ["ec", "-pkeyopt", "ec_paramgen_curve:P-256"]
+    key = ["-newkey", *kind, "-nodes", "-keyout", pair + ".key"]
     signed = ["-CA", ca + ".crt", "-CAkey", ca + ".key", "-addext", "basicConstraints=CA:FALSE"] if ca else []
     run("openssl", "req", "-x509", *key, "-subj", subject, "-out", pair + ".crt", *signed, *flags)
     return pair
@@ -150,6 +151,8 @@ class Upstream:
         self.processes: list[subprocess.Popen[bytes]] = []
         self.pids: list[int] = []
         self.controller_flags: list[str] = []
+        self.api_flags: list[str] = []
+        self.members = 1  # of etcd, each with a kube-apiserver. Clients use the first.
 
     def spawn(self, program: pathlib.Path, *flags: str) -> None:
         with open(self.directory / f"{program.name}.log", "a") as log:
@@ -173,24 +176,26 @@ class Upstream:
         key_pair(self.directory / "server", "/CN=kube-apiserver", "-addext", "subjectAltName=IP:127.0.0.1", ca=ca)
         admin = key_pair(self.directory / "admin", "/O=system:masters/CN=admin", ca=ca)
         key_pair(self.directory / "accounts", "/CN=accounts")
-        listeners = [socket.create_server(("127.0.0.1", 0)) for _ in range(3)]
-        client_port, peer_port, api_port = (listener.getsockname()[1] for listener in listeners)
+        listeners = [socket.create_server(("127.0.0.1", 0)) for _ in range(3 * self.members)]
+        ports = [listener.getsockname()[1] for listener in listeners]
         for listener in listeners:
             listener.close()
-        client, peer = f"http://127.0.0.1:{client_port}", f"http://127.0.0.1:{peer_port}"
-        self.spawn(
-            self.etcd,
-            "--data-dir=etcd",
-            "--quota-backend-bytes=8000000000",
-            f"--listen-client-urls={client}",
-            f"--advertise-client-urls={client}",
-            f"--listen-peer-urls={peer}",
-            f"--initial-advertise-peer-urls={peer}",
-            f"--initial-cluster=default={peer}",
-            "--log-level=error",
-        )
+        clients, peers = ([f"http://127.0.0.1:{port}" for port in ports[first::3]] for first in (0, 1))
+        api_port, *other_ports = ports[2::3]
+        for number, (client, peer) in enumerate(zip(clients, peers, strict=True)):
+            self.spawn(
+                self.etcd,
+                f"--name=m{number}",
+                "--quota-backend-bytes=8000000000",
+                f"--listen-client-urls={client}",
+                f"--advertise-client-urls={client}",
+                f"--listen-peer-urls={peer}",
+                f"--initial-advertise-peer-urls={peer}",
+                "--initial-cluster=" + ",".join(f"m{n}={url}" for n, url in enumerate(peers)),
+                "--log-level=error",
+            )
         self.server_flags = (
-            f"--etcd-servers={client}",
+            f"--etcd-servers={','.join(clients)}",
             "--bind-address=127.0.0.1",
             "--advertise-address=127.0.0.1",
             "--endpoint-reconciler-type=none",
@@ -204,11 +209,14 @@ class Upstream:
             "--service-account-key-file=accounts.crt",
             "--service-account-signing-key-file=accounts.key",
             "--service-account-issuer=https://kubernetes.default.svc.cluster.local",
+            *self.api_flags,
         )
         self.start_member()
         access = Access(f"https://127.0.0.1:{api_port}", ca + ".crt", ca, admin)
         api = Api(access)
         wait_until("kube-apiserver is ready", api.is_ready, 120)
+        for port in other_ports:
+            self.spawn(self.kubernetes / "kube-apiserver", *self.server_flags, f"--secure-port={port}")
         common = ["--secure-port=0", "--leader-elect=false", *LIFTED_LIMITS]
         scheduler = self.kubeconfig_of("kube-scheduler", access)
         self.spawn(self.kubernetes / "kube-scheduler", f"--kubeconfig={scheduler}", *common)
