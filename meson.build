@@ -91,7 +91,7 @@ small = cold == [] ? [] : ['optimization=s']
 generated = ['warning_level=0', 'werror=false', 'b_sanitize=none', 'b_ndebug=true', 'debug=false'] + cold
 
 if get_option('b_sanitize') != 'none' and not meson.is_subproject()
-  add_project_arguments('-g1', '-fno-sanitize-recover=all', language: 'cpp')
+  add_project_arguments('-fno-sanitize-recover=all', language: 'cpp')
 endif
 
 if get_option('coverage')
@@ -180,6 +180,9 @@ if with_programs
   dep_libyaml = dependency('yaml-0.1', include_type: 'system', default_options: others)
   # Static: only its secretbox is used, and the package needs no further library.
   dep_sodium = dependency('libsodium', static: true, include_type: 'system')
+  isal = get_option('isal')
+  dep_isal = isal == '' ? dependency('libisal', include_type: 'system') \
+    : declare_dependency(compile_args: '-isystem' + isal, link_args: isal / 'libisal.a')
   dep_cli = dependency('CLI11', include_type: 'system', default_options: others)
   # The programs allocate by jemalloc; sanitizers bring their own allocator.
   dep_jemalloc = get_option('b_sanitize') == 'none' ? dependency('jemalloc', required: false, include_type: 'system') : dependency('', required: false)

@@ -94,9 +94,18 @@ Sections Sections::of_text(std::string_view text) {
 }
 
 std::string Sections::join(std::optional<std::int64_t> resource_version) const {
+    return join_first(sections_.size(), resource_version);
+}
+
+std::string Sections::metadata(std::int64_t resource_version) const {
+    return join_first(body_, resource_version);
+}
+
+std::string Sections::join_first(std::size_t count,
+                                 std::optional<std::int64_t> resource_version) const {
     std::size_t size = 0;
     std::size_t metadata_size = 0;
-    for (std::size_t i = 0; i < sections_.size(); ++i) {
+    for (std::size_t i = 0; i < count; ++i) {
         size += sections_[i]->pattern().size();
         if (i < body_) metadata_size = size;
     }
@@ -121,7 +130,7 @@ std::string Sections::join(std::optional<std::int64_t> resource_version) const {
     }
     version_at += out.size();
     std::string_view values = values_;
-    for (std::size_t i = 0; i < sections_.size(); ++i) {
+    for (std::size_t i = 0; i < count; ++i) {
         sections_[i]->fill(values, &out);
         values.remove_prefix(sections_[i]->value_bytes());
         if (i == 0) out.replace(version_at, replaced, version);

@@ -39,6 +39,8 @@ class Sections {
     std::optional<std::string_view> find(std::span<const int> path) const;
     // The value for `key` in the metadata's map with this field number.
     std::optional<std::string_view> find_in_metadata(int map_field, std::string_view key) const;
+    // As join(), without the fields after the metadata: a PartialObjectMetadata.
+    std::string metadata(std::int64_t resource_version) const;
     // The field `spec`, with its tag and length. Null if there is none.
     const Section* spec() const { return has_spec_ ? sections_[body_].get() : nullptr; }
     // Appends that field to `out`. It must exist.
@@ -49,6 +51,7 @@ class Sections {
   private:
     bool add(const google::protobuf::Descriptor* type, std::string_view bytes,
              const Sections* previous = nullptr);
+    std::string join_first(std::size_t count, std::optional<std::int64_t> resource_version) const;
     bool add_metadata(std::string_view metadata, const Sections* previous);
     // The values of that section and all later ones.
     std::string_view values_from(std::size_t section) const;

@@ -46,8 +46,9 @@ Result<std::string> base64_decode(std::string_view text) {
         return invalid_argument("invalid base64: the length is not a multiple of 4");
     const std::size_t padding = text.ends_with("==") ? 2 : text.ends_with("=") ? 1 : 0;
     // OpenSSL leaves some of these out, and takes '-' for the end.
-    if (text.substr(0, text.size() - padding).find_first_of("= \n\r\t-") != std::string_view::npos)
-        return invalid_argument("invalid base64: illegal character");
+    for (const char c : std::string_view("= \n\r\t-"))
+        if (text.find(c) < text.size() - padding)
+            return invalid_argument("invalid base64: illegal character");
     std::string out(text.size() / 4 * 3, '\0');
     int n = EVP_DecodeBlock(reinterpret_cast<unsigned char*>(out.data()),
                             reinterpret_cast<const unsigned char*>(text.data()),

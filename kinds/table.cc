@@ -6,13 +6,35 @@
 
 #include "api/codec/json.h"
 #include "kinds/kind_rules.h"
+#include "schema/custom_resource.h"
 
 namespace kinds {
+namespace {
+
+std::string concat(std::initializer_list<std::string_view> parts) {
+    std::size_t size = 0;
+    for (const std::string_view part : parts)
+        size += part.size();
+    std::string out;
+    out.reserve(size);
+    for (const std::string_view part : parts)
+        out += part;
+    return out;
+}
+
+std::string row_of(const boost::json::array& cells, std::string_view object) {
+    return concat({R"({"cells":)", boost::json::serialize(cells), R"(,"object":)", object, "}"});
+}
+
+}  // namespace
+
+std::string partial_metadata_json(std::string_view metadata, std::string_view version) {
+    return concat({R"({"kind":"PartialObjectMetadata","apiVersion":"meta.k8s.io/)", version,
+                        R"(","metadata":)", metadata, "}"});
+}
 
 std::string partial_metadata_json(const api::Message& object, std::string_view version) {
-    return fmt::format(
-        R"({{"kind":"PartialObjectMetadata","apiVersion":"meta.k8s.io/{}","metadata":{}}})",
-        version, api::to_json(api::meta_of(object)));
+    return partial_metadata_json(api::to_json(api::meta_of(object)), version);
 }
 
 std::string table_begin(const api::ResourceInfo& resource, std::string_view list_meta,
@@ -31,8 +53,17 @@ std::string table_row(const api::ResourceInfo& resource, const api::Message& obj
         shown = api::to_json(object, {resource.api_version(), std::string(resource.kind)});
     else if (options.include_object != "None")
         shown = partial_metadata_json(object, options.version);
-    const auto cells = rules_of(resource).cells(resource, object, CellContext{options.now});
-    return fmt::format(R"({{"cells":{},"object":{}}})", boost::json::serialize(cells), shown);
+    return row_of(rules_of(resource).cells(resource, object, CellContext{options.now}), shown);
+}
+
+std::string custom_table_row(const api::ResourceInfo& resource, std::string_view json,
+                             const TableOptions& options) {
+    const auto& columns = resource.custom->columns();
+    const auto [fields, metadata] = columns.projection().read(json);
+    const auto cells = columns.cells(fields, options.now);
+    if (options.include_object == "Object") return row_of(cells, json);
+    if (options.include_object == "None") return row_of(cells, "null");
+    return row_of(cells, partial_metadata_json(metadata, options.version));
 }
 
 std::string table_json(const api::ResourceInfo& resource,

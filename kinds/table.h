@@ -27,9 +27,14 @@ std::string table_begin(const api::ResourceInfo& resource, std::string_view list
                         const TableOptions& options);
 std::string table_row(const api::ResourceInfo& resource, const api::Message& object,
                       const TableOptions& options);
+// The same for a custom resource, from its JSON as a response has it.
+std::string custom_table_row(const api::ResourceInfo& resource, std::string_view json,
+                             const TableOptions& options);
 inline constexpr std::string_view kTableEnd = "]}";
 
 // The object as a PartialObjectMetadata of meta.k8s.io's `version`.
 std::string partial_metadata_json(const api::Message& object, std::string_view version = "v1");
+// The same from the JSON of its ObjectMeta.
+std::string partial_metadata_json(std::string_view metadata, std::string_view version);
 
 }  // namespace kinds

@@ -13,7 +13,8 @@ sources = files(
 net_lib = static_library('net', joined ? run_command(join, sources, check: true).stdout().strip().split('\n') : sources,
   cpp_pch: 'pch/net_pch.h', cpp_args: net_args,
   dependencies: [base_dep, dep_nghttp2, dependency('zlib', include_type: 'system')])
-net_dep = declare_dependency(link_with: net_lib, dependencies: [base_dep, dep_nghttp2])
+deflate_lib = with_programs ? static_library('deflate', 'deflate.cc', dependencies: [base_dep, dep_isal]) : []
+net_dep = declare_dependency(link_with: [net_lib, deflate_lib], dependencies: [base_dep, dep_nghttp2])
 if is_installed
   install_headers('http.h', 'tls.h', subdir: 'coxswain/net')
 endif

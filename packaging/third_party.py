@@ -24,6 +24,7 @@ COMPILED_IN = (
     *("/usr/include/" + name for name in ("CLI/CLI.hpp", "boost/version.hpp", "fmt/format.h", "spdlog/spdlog.h")),
     "/usr/share/zoneinfo/tzdata.zi",
 )
+BUILT_FROM_SOURCE = ("libisal", "openssl")  # by make_library
 IMPLICIT_ARCHIVES = ("libc.a", "libgcc.a", "libstdc++.a")
 
 
@@ -51,10 +52,10 @@ def linked_packages(build: pathlib.Path) -> list[str]:
     paths = [word for word in shlex.split(lines) if word.startswith("/") and word.endswith(".a")]
     paths += [output(lines.split()[0], "-print-file-name=" + name) for name in IMPLICIT_ARCHIVES]
     archives = {pathlib.Path(path).resolve() for path in paths}
-    openssl = {(CACHE / host_architecture() / "openssl" / name).resolve() for name in ("libssl.a", "libcrypto.a")}
-    if "-static-pie" not in lines or not archives & openssl:
+    own = {path for path in archives if path.is_relative_to(CACHE.resolve())}
+    if "-static-pie" not in lines or {path.parent.name for path in own} != set(BUILT_FROM_SOURCE):
         sys.exit(f"the programs in {build} are not linked as a release; build them with tools/dev build")
-    owners = output("dpkg-query", "-S", *(archives - openssl), *COMPILED_IN)
+    owners = output("dpkg-query", "-S", *(archives - own), *COMPILED_IN)
     return sorted({line.split(":")[0] for line in owners.splitlines()})
 
 
@@ -95,8 +96,10 @@ def debian_libraries(build: pathlib.Path, architecture: str) -> list[Library]:
 
 def libraries(build: pathlib.Path, architecture: str) -> list[Library]:
     found = debian_libraries(build, architecture)
-    version, notice = ((CACHE / architecture / "openssl" / name).read_text() for name in ("version", "copyright"))
-    return [*found, Library("openssl", version.strip(), "openssl", "13", "Apache-2.0", notice)]
+    for name in BUILT_FROM_SOURCE:
+        version, notice = ((CACHE / architecture / name / file).read_text() for file in ("version", "copyright"))
+        found.append(Library(name, version.strip(), name, "13", listed(name)["license"], notice))
+    return found
 
 
 def notices(contents: list[Library]) -> str:

@@ -8,6 +8,7 @@ dependencies:
   - fmt=9.1.0
   - gxx_impl_linux-64=12.4.0
   - kubernetes-client=1.34.3
+  - isa-l=2.32.1
   - leveldb=1.23
   - libabseil=20220623.0
   - libboost-devel=1.82.0

@@ -2,15 +2,13 @@
 
 #include <fmt/format.h>
 
-#include <array>
-#include <bit>
 #include <charconv>
 #include <cmath>
 #include <cstdlib>
 
 #include "api/codec/json.h"
 #include "api/codec/quote.h"
-#include "base/bytes.h"
+#include "api/codec/scan.h"
 
 namespace api::codec {
 namespace {
@@ -40,32 +38,6 @@ int hex_value(char c) {
     if (c >= 'a' && c <= 'f') return c - 'a' + 10;
     if (c >= 'A' && c <= 'F') return c - 'A' + 10;
     return -1;
-}
-
-// Which bytes of a string end a fast run: quotes, backslash, control characters, not ASCII.
-constexpr std::array<bool, 256> kSpecial = [] {
-    std::array<bool, 256> out{};
-    for (std::size_t i = 0; i < 256; ++i)
-        out[i] = i < 0x20 || i >= 0x80 || i == '"' || i == '\\';
-    return out;
-}();
-
-// The position of the first special byte from `at` on, or one that is not in `text`.
-std::size_t skip_plain(std::string_view text, std::size_t at) {
-    constexpr std::uint64_t kEach = 0x0101010101010101;
-    for (; at + 8 <= text.size(); at += 8) {
-        const auto word = base::load_le<std::uint64_t>(text.data() + at);
-        // A subtraction sets the top bit of a byte that is too small. Its borrow can only affect
-        // later bytes.
-        const std::uint64_t special =
-            (word | (word - kEach * 0x20) | ((word ^ kEach * '"') - kEach) |
-             ((word ^ kEach * '\\') - kEach)) &
-            kEach * 0x80;
-        if (special != 0) return at + std::countr_zero(special) / 8;
-    }
-    while (at < text.size() && !kSpecial[static_cast<unsigned char>(text[at])])
-        ++at;
-    return at;
 }
 
 }  // namespace
@@ -258,7 +230,7 @@ bool Reader::take_number(std::string_view* out) {
     return true;
 }
 
-bool Reader::scan_string(std::string_view* raw, bool* plain) {
+bool Reader::scan_string(bool* plain) {
     const std::size_t start = ++at_;
     *plain = true;
     for (;;) {
@@ -270,7 +242,7 @@ bool Reader::scan_string(std::string_view* raw, bool* plain) {
         if (static_cast<unsigned char>(c) < 0x20) return fail_here("in string literal");
         at_ += c == '\\' ? 2 : 1;
     }
-    *raw = text_.substr(start, at_ - start);
+    written_ = text_.substr(start, at_ - start);
     ++at_;
     return true;
 }
@@ -287,7 +259,7 @@ bool Reader::unescape(std::string_view raw, std::string* out) {
     };
     for (std::size_t i = 0; i < raw.size();) {
         const char c = raw[i];
-        if (!kSpecial[static_cast<unsigned char>(c)]) {
+        if (is_plain_byte(c)) {
             const std::size_t end = skip_plain(raw, i);
             out->append(raw.substr(i, end - i));
             i = end;
@@ -350,15 +322,24 @@ bool Reader::unescape(std::string_view raw, std::string* out) {
     return true;
 }
 
-bool Reader::take_string(std::string* out) {
-    if (failed()) return false;
-    std::string_view raw;
+bool Reader::take_string(std::string_view* out) {
     bool plain = true;
-    if (!scan_string(&raw, &plain)) return false;
-    if (budget_ != nullptr && !budget_->draw_bytes(raw.size())) return fail(budget_->reason());
+    if (failed() || !scan_string(&plain)) return false;
+    if (budget_ != nullptr && !budget_->draw_bytes(written_.size())) return fail(budget_->reason());
+    *out = written_;
+    if (plain) return true;
+    unescaped_.clear();
+    if (!unescape(written_, &unescaped_)) return false;
+    *out = unescaped_;
+    return true;
+}
+
+bool Reader::take_string(std::string* out) {
+    std::string_view value;
+    if (!take_string(&value)) return false;
     out->clear();
-    if (plain) out->append(raw);
-    return plain || unescape(raw, out);
+    out->append(value);
+    return true;
 }
 
 bool Reader::enter() {
@@ -369,6 +350,14 @@ bool Reader::enter() {
 }
 
 bool Reader::next_key(std::string* key, bool* first) {
+    std::string_view value;
+    if (!next_key(&value, first)) return false;
+    key->clear();
+    key->append(value);
+    return true;
+}
+
+bool Reader::next_key(std::string_view* key, bool* first) {
     if (failed()) return false;
     skip_blanks();
     if (at_ < text_.size() && text_[at_] == '}') {
@@ -413,6 +402,15 @@ bool Reader::next_element(bool* first) {
     return draw_element();
 }
 
+std::string_view Reader::take_compact(Escapes escapes) {
+    if (budget_ != nullptr || scans_to_decline_ == 0) return {};
+    const std::string_view rest = text_.substr(at_);
+    const auto length = compact_length(rest, max_depth_ - depth_, escapes == Escapes::kAsWritten);
+    if (length == 0) --scans_to_decline_;
+    at_ += length;
+    return rest.substr(0, length);
+}
+
 bool Reader::skip(std::string_view* out) {
     const Kind kind = peek();
     const std::size_t start = at_;
@@ -431,41 +429,41 @@ bool Reader::skip(std::string_view* out) {
         case Kind::kNumber:
             take_number(&raw);
             break;
-        case Kind::kString: {
+        case Kind::kString:
             // Escapes are checked, too: what is kept as text must be JSON.
-            std::string unused;
-            take_string(&unused);
+            take_string(&raw);
             break;
-        }
         case Kind::kArray:
+        case Kind::kObject:
+            if (!take_compact(Escapes::kAsWritten).empty()) break;
             enter();
-            while (next_element(&first))
+            while (kind == Kind::kArray ? next_element(&first) : next_key(&raw, &first))
                 skip();
             break;
-        case Kind::kObject: {
-            enter();
-            std::string key;
-            while (next_key(&key, &first))
-                skip();
-            break;
-        }
     }
     if (failed()) return false;
     if (out != nullptr) *out = text_.substr(start, at_ - start);
     return true;
 }
 
+// `value` is the latest string or key.
+void Reader::copy_string(std::string* out, std::string_view value, Escapes escapes) const {
+    if (value.data() != written_.data() &&
+        (escapes == Escapes::kFewest || value.find(kReplacement) != value.npos))
+        return append_json_string(out, value);
+    out->append(written_.data() - 1, written_.size() + 2);
+}
+
 bool Reader::copy_compact(std::string* out, Escapes escapes) {
-    // `value` is the only string that was taken since `from`.
-    const auto copy_string = [&](const std::string& value, std::size_t from) {
-        if (escapes == Escapes::kFewest || value.find(kReplacement) != value.npos)
-            return append_json_string(out, value);
-        const std::size_t begin = text_.find('"', from);
-        out->append(text_, begin, text_.rfind('"', at_ - 1) + 1 - begin);
-    };
-    std::size_t start = at_;
+    const Kind kind = peek();
+    if (kind == Kind::kArray || kind == Kind::kObject) {
+        if (const auto whole = take_compact(escapes); !whole.empty()) {
+            out->append(whole);
+            return true;
+        }
+    }
     bool first = true;
-    switch (peek()) {
+    switch (kind) {
         case Kind::kArray:
             enter();
             out->push_back('[');
@@ -478,11 +476,11 @@ bool Reader::copy_compact(std::string* out, Escapes escapes) {
         case Kind::kObject: {
             enter();
             out->push_back('{');
-            std::string key;
-            for (std::size_t members = 0; next_key(&key, &first); ++members, start = at_) {
+            std::string_view key;
+            for (std::size_t members = 0; next_key(&key, &first); ++members) {
                 if (!draw_key(members, key)) return false;
                 if (members > 0) out->push_back(',');
-                copy_string(key, start);
+                copy_string(out, key, escapes);
                 out->push_back(':');
                 copy_compact(out, escapes);
             }
@@ -490,8 +488,8 @@ bool Reader::copy_compact(std::string* out, Escapes escapes) {
             break;
         }
         case Kind::kString: {
-            std::string value;
-            if (take_string(&value)) copy_string(value, start);
+            std::string_view value;
+            if (take_string(&value)) copy_string(out, value, escapes);
             break;
         }
         case Kind::kNumber: {

@@ -27,10 +27,13 @@ class Reader {
     bool take_number(std::string_view* out);
     // Unescaped; what is not UTF-8 becomes U+FFFD. `out` is replaced.
     bool take_string(std::string* out);
+    // The same without a copy. The result is valid until the next string or key is taken.
+    bool take_string(std::string_view* out);
     // Enters '{' or '['; at most `max_depth` deep.
     bool enter();
     // In an object: the next key with its ':'; false at its end ('}' is taken) or on a fault.
     bool next_key(std::string* key, bool* first);
+    bool next_key(std::string_view* key, bool* first);
     // Budget::draw_key(), unless the object is within an array.
     bool draw_key(std::size_t members, std::string_view key);
     // In an array: whether another element follows; false at its end or on a fault.
@@ -54,8 +57,11 @@ class Reader {
     bool fail_here(std::string_view where);
     bool draw_element();
     void skip_blanks();
+    // Takes the next value if compact_length() accepts it. Empty otherwise.
+    std::string_view take_compact(Escapes escapes);
+    void copy_string(std::string* out, std::string_view value, Escapes escapes) const;
     bool take_word(std::string_view word);
-    bool scan_string(std::string_view* raw, bool* plain);
+    bool scan_string(bool* plain);
     bool unescape(std::string_view raw, std::string* out);
 
     std::string_view text_;
@@ -64,6 +70,10 @@ class Reader {
     std::size_t at_ = 0;
     int depth_ = 0;
     int arrays_ = 0;  // of those levels
+    // A scan that declines has been in vain, so nested values could make the time quadratic.
+    int scans_to_decline_ = 4;
+    std::string_view written_;  // the latest string or key, as it is between its quotes
+    std::string unescaped_;
     std::string error_;
 };
 

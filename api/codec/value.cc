@@ -98,7 +98,7 @@ class Builder {
 
     codec::Reader reader_;
     const bool is_small_;
-    std::string text_;  // the latest key or string
+    std::string_view text_;  // the latest key or string
     std::string why_;
     bool saw_duplicate_ = false;
 };

@@ -6,9 +6,11 @@
 
 #include "api/codec/envelope.h"
 #include "api/codec/json.h"
+#include "api/codec/projection.h"
 #include "api/codec/server_json.h"
 #include "api/codec/wire.h"
 #include "api/codec/yaml.h"
+#include "api/shared_spec.h"
 #include "api/status.h"
 #include "apiserver/flow/phase.h"
 #include "apiserver/http/handlers.h"
@@ -35,6 +37,21 @@ bool lists_custom_objects(const RequestContext& context) {
     return kinds::rules_of(*context.resource).facts().unstructured && context.accepted.as.empty();
 }
 
+// These two give an item as a PartialObjectMetadata, and leave the rest of it encoded if they can.
+std::string metadata_message_of(const Cached& item) {
+    return item.is_protobuf() ? item.sections().metadata(item.revision())
+                              : partial_metadata_message(*item.object());
+}
+
+std::string metadata_json_of(const Cached& item, std::string_view version) {
+    if (!item.is_protobuf())
+        return kinds::partial_metadata_json(api::Projection().read(*item.json()).metadata, version);
+    const auto partial = api::decode_shared(api::meta::PartialObjectMetadata::default_instance(),
+                                            metadata_message_of(item));
+    CHECK(partial != nullptr, "{} was valid when it was cached", item.key());
+    return kinds::partial_metadata_json(*partial, version);
+}
+
 ListFormat table_format(const RequestContext& context, const ListPage& page) {
     const api::ResourceInfo* resource = context.resource;
     const kinds::TableOptions options = table_options(context);
@@ -42,7 +59,9 @@ ListFormat table_format(const RequestContext& context, const ListPage& page) {
             kinds::table_begin(*resource, boost::json::serialize(list_meta(page)), options), ",",
             std::string(kinds::kTableEnd),
             [resource, options](const Cached& item, std::string* out) {
-                *out += kinds::table_row(*resource, *item.object(), options);
+                *out += resource->custom != nullptr
+                            ? kinds::custom_table_row(*resource, *item.json(), options)
+                            : kinds::table_row(*resource, *item.object(), options);
                 return base::Status();
             }};
 }
@@ -56,7 +75,7 @@ ListFormat json_format(const RequestContext& context, const ListPage& page,
                                              context.resource->kind, type.api_version)](
                       const Cached& item, std::string* out) {
         if (!version.empty()) {
-            *out += kinds::partial_metadata_json(*item.object(), version);
+            *out += metadata_json_of(item, version);
         } else if (const auto json = item.json(); !is_custom && json->starts_with(type_fields)) {
             *out += '{';
             out->append(*json, type_fields.size());
@@ -112,8 +131,7 @@ ListFormat protobuf_format(const RequestContext& context, const ListPage& page,
     api::wire::append_field(&begin, 1, meta.SerializeAsString());
     auto append = [is_partial = !context.accepted.as.empty()](const Cached& item,
                                                               std::string* out) {
-        api::wire::append_field(
-            out, 2, is_partial ? partial_metadata_message(*item.object()) : item.message());
+        api::wire::append_field(out, 2, is_partial ? metadata_message_of(item) : item.message());
         return base::Status();
     };
     return {.content_type = context.accepted.content_type(),

@@ -12,10 +12,16 @@ namespace {
 
 constexpr std::size_t kListPieceBytes = 64 << 10;
 
-bool is_long(const std::vector<CachedPtr>& items) {
+// Whether the response is certain to be long enough for compression.
+bool is_long(const std::vector<CachedPtr>& items, bool is_metadata) {
+    constexpr std::size_t kLeastMetadataBytes = 64;
     std::size_t bytes = 0;
-    return std::ranges::any_of(
-        items, [&](const CachedPtr& item) { return (bytes += item->size()) >= LongAnswer::kLong; });
+    return std::ranges::any_of(items, [&](const CachedPtr& item) {
+        bytes += !is_metadata          ? item->size()
+                 : item->is_protobuf() ? item->sections().metadata(item->revision()).size()
+                                       : kLeastMetadataBytes;
+        return bytes >= LongAnswer::kLong;
+    });
 }
 
 class ListSender {
@@ -26,13 +32,15 @@ class ListSender {
           items_(std::move(items)),
           format_(std::move(format)),
           answer_(context, format_.content_type),
-          is_long_(is_long(items_)) {
-        // Tables and metadata may be short after all, and indentation depends on what precedes it.
-        if (!is_long_ || !context_.accepted.as.empty() || format_.is_pretty) return;
+          is_long_(is_long(items_, false)) {
+        // The ages in a table depend on the time, and indentation on what precedes it.
+        if (!is_long_ || context_.accepted.as == "Table" || format_.is_pretty) return;
+        if (!context_.accepted.as.empty() && !is_long(items_, true)) return;
         shared_ = shared;
         key_ = {.resource = context_.resource,
                 .generation = context_.resource->generation,
                 .format = context_.accepted.format,
+                .metadata_version = context_.accepted.as_version,
                 .is_compressed = answer_.takes_gzip()};
         boost::hash_combine(key_.query_hash, context_.info.namespace_);
         for (const char* name : {"labelSelector", "fieldSelector", "limit"})

@@ -17,7 +17,7 @@ struct ListFormat {
     std::string begin;
     std::string_view separator;
     std::string end;
-    // Appends an item, which is in the version of the request. For whole objects, the result
+    // Appends an item, which is in the version of the request. Except in a table, the result
     // depends only on the item and on SharedPieces::Key.
     std::function<base::Status(const Cached& item, std::string* out)> append;
     bool is_pretty = false;

@@ -28,6 +28,7 @@ class SharedPieces {
         const api::ResourceInfo* resource = nullptr;
         std::int64_t generation = 0;
         Format format = Format::kJson;
+        std::string metadata_version;  // of PartialObjectMetadata; empty for whole objects
         bool is_compressed = false;
         bool begins_list = false;
         // Keeps lists with different selectors from replacing each other's pieces.

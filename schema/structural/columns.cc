@@ -58,8 +58,10 @@ json::object definition(std::string_view name, std::string_view type, std::strin
 
 Columns::Columns(const Version& version) {
     definitions_.push_back(definition("Name", "string", "name", "", 0));
+    projection_.add({"metadata", "name"});
     const auto add = [&](const auto& column) {
         auto path = JsonPath::parse(column.jsonpath());
+        if (path) projection_.add(path->leading_names());
         columns_.push_back({column.type(), path ? std::move(*path) : JsonPath(), path.has_value()});
         definitions_.push_back(definition(column.name(), column.type(), column.format(),
                                           column.description().empty()

@@ -7,6 +7,7 @@
 #include <chrono>
 #include <vector>
 
+#include "api/codec/projection.h"
 #include "schema/structural/definition.h"
 #include "schema/structural/json_path.h"
 
@@ -23,6 +24,8 @@ class Columns {
     // In the order of the definitions. Dates are told as ages ("5m12s") at `now`.
     boost::json::array cells(const boost::json::object& object,
                              std::chrono::system_clock::time_point now) const;
+    // What cells() reads of an object.
+    const Projection& projection() const { return projection_; }
 
   private:
     struct Column {
@@ -32,6 +35,7 @@ class Columns {
     };
     std::vector<Column> columns_;
     boost::json::array definitions_;
+    Projection projection_;
 };
 
 }  // namespace api::structural

@@ -360,9 +360,15 @@ Values JsonPath::find(const json::object& object) const {
 }
 
 std::optional<std::vector<std::string>> JsonPath::names() const {
+    auto out = leading_names();
+    if (out.size() < steps_.size()) return std::nullopt;
+    return out;
+}
+
+std::vector<std::string> JsonPath::leading_names() const {
     std::vector<std::string> out;
     for (const auto& step : steps_) {
-        if (step.kind != Step::Kind::kField) return std::nullopt;
+        if (step.kind != Step::Kind::kField) break;
         out.push_back(step.name);
     }
     return out;

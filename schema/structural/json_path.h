@@ -29,6 +29,8 @@ class JsonPath {
 
     // The names, if the path has nothing else: {"spec", "replicas"}.
     std::optional<std::vector<std::string>> names() const;
+    // The names before any other kind of step. The path reads nothing outside that field.
+    std::vector<std::string> leading_names() const;
     // Sets the value at a path of names only; objects that are missing on the way are made. False,
     // and nothing is changed, when the path has other parts or leads through what is no object.
     bool set(boost::json::object* object, boost::json::value value) const;

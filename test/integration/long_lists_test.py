@@ -18,12 +18,15 @@ api = api_of(Cluster("--members", "1"))
 PATH = "/api/v1/namespaces/default/configmaps"
 PROTOBUF = "application/vnd.kubernetes.protobuf"
 METADATA = PROTOBUF + ";as=PartialObjectMetadataList;g=meta.k8s.io;v=v1"
+JSON_METADATA = METADATA.replace(PROTOBUF, "application/json")
+FORMATS = "application/json", PROTOBUF, METADATA, JSON_METADATA, JSON_METADATA + "beta1"
 rng = random.Random(1)
 
 
 def write(method, name):
     labels = {"half": rng.choice("ab")}
     body = {"metadata": {"name": name, "labels": labels}, "data": {"a": rng.randbytes(rng.randrange(9000)).hex()}}
+    body["metadata"]["annotations"] = {"note": rng.randbytes(800).hex()}  # only the metadata of all is long
     path = PATH if method == "POST" else f"{PATH}/{name}"
     content = None if method == "DELETE" else json.dumps(body).encode()
     equal(api.send(method, path, {"Content-Type": "application/json"}, content)[0] // 100, 2, f"{method} {name}")
@@ -76,7 +79,7 @@ def long_lists_equal_short_pages_while_objects_change():
     for name in names:
         write("POST", name)
     for step in range(6):
-        for accept, selector in itertools.product(("application/json", PROTOBUF, METADATA), ("", "half=a")):
+        for accept, selector in itertools.product(FORMATS, ("", "half=a")):
             short = listed(accept, selector, 6)
             equal(len(short) > 30, True, "the list is long")
             for limit, encoding in itertools.product((0, 0, 40), ("gzip", "identity")):
@@ -85,6 +88,21 @@ def long_lists_equal_short_pages_while_objects_change():
         write("DELETE", names.pop(rng.randrange(len(names))))
         write("PUT", rng.choice(names))
         write("POST", f"c{41 * step + 1 | 1:03}")
+
+
+def lists_show_what_single_objects_do(path=PATH):
+    def get(where, kind):
+        status, _, body = api.send("GET", where, {"Accept": f"application/json;as={kind};g=meta.k8s.io;v=v1"}, None)
+        equal(status, 200, body)
+        return json.loads(body)
+
+    item = get(path, "PartialObjectMetadataList")["items"][0]
+    single = f"{path}/{item['metadata']['name']}"
+    equal(item, get(single, "PartialObjectMetadata"))
+    for include in "Metadata", "Object", "None":
+        rows = [get(f"{where}?includeObject={include}", "Table")["rows"][0] for where in (path, single)]
+        # The last cell is the age.
+        equal(*[(row["cells"][:-1], row["object"]) for row in rows], include)
 
 
 def paging_options_and_tokens_are_upstreams():
@@ -118,6 +136,8 @@ def field_selectors_see_the_defaults_of_a_crd():
         spec = {"type": "object", "properties": {"color": {"type": "string", **color}}}
         version = {"name": "v1", "served": True, "storage": True, "selectableFields": [{"jsonPath": ".spec.color"}]}
         version["schema"] = {"openAPIV3Schema": {"type": "object", "properties": {"spec": spec}}}
+        columns = {"string": ".spec.color", "date": ".metadata.creationTimestamp"}
+        version["additionalPrinterColumns"] = [{"name": t, "type": t, "jsonPath": p} for t, p in columns.items()]
         crd = {"group": "a.test", "scope": "Cluster", "names": {"plural": "ws", "kind": "W"}, "versions": [version]}
         kind = "application/json" if method == "POST" else "application/merge-patch+json"
         body = json.dumps({"metadata": {"name": "ws.a.test"}, "spec": crd}).encode()
@@ -131,9 +151,11 @@ def field_selectors_see_the_defaults_of_a_crd():
     eventually("it is served", lambda: api.expect(200, "GET", things))
     api.expect(201, "POST", things, {"apiVersion": "a.test/v1", "kind": "W", "metadata": {"name": "w"}, "spec": {}})
     equal((count("spec.color=red"), count("spec.color!=red")), (0, 1))
+    lists_show_what_single_objects_do(things)
     set_schema("PATCH", crds + "/ws.a.test", {"default": "red"})
     eventually("the default applies", lambda: api.expect(200, "GET", things + "/w")["spec"] == {"color": "red"})
     equal((count("spec.color=red"), count("spec.color!=red")), (1, 0))
+    lists_show_what_single_objects_do(things)
     api.expect(200, "DELETE", things + "?fieldSelector=spec.color!=red")
     equal(count(""), 1)
 
@@ -141,6 +163,7 @@ def field_selectors_see_the_defaults_of_a_crd():
 main(
     [
         long_lists_equal_short_pages_while_objects_change,
+        lists_show_what_single_objects_do,
         paging_options_and_tokens_are_upstreams,
         field_selectors_see_the_defaults_of_a_crd,
     ]

@@ -7,25 +7,27 @@ PROFILE=""  # of PGO=1, once release has trained it
 configure() {
     local dir=$1 options CXX=$CXX
     local sanitizers=("-Db_sanitize=address,undefined" -Dplanted_bugs=true -Dfuzz=true)
+    # Warnings take time, and the release build reports them.
+    local quickly="-Dcpp_args=-w ${CXXFLAGS:-}"
     case $dir in
         # conda-forge has only shared libraries.
         build) options=(-Dtests=disabled)
-            [ -n "$CONDA" ] || options=(-Dprefer_static=true -Dopenssl="$(openssl_directory)" ${PROFILE:+"-Dpgo=$PROFILE"}) ;;
+            [ -n "$CONDA" ] || options=(-Dprefer_static=true -Dopenssl="$(own_libraries)/openssl" -Disal="$(own_libraries)/libisal" ${PROFILE:+"-Dpgo=$PROFILE"}) ;;
         # For a first look, so without ccache, which is empty then.
         build-quick) options=(-Doptimization=0 -Dcpp_args=-w -Db_staticpic=false -Dtests=disabled) CXX="$CCACHE_PREFIX ${CXX#ccache }" ;;
         build-dev) options=(-Doptimization=0 -Djoined=false -Db_pch=true) ;;
         build-lint) options=(-Doptimization=0 -Djoined=false) ;;
-        build-asan) options=(-Doptimization=0 "${sanitizers[@]}") ;;
-        build-tsan) options=(-Doptimization=0 -Db_sanitize=thread) ;;
-        build-races) options=(-Doptimization=1 -Db_sanitize=thread) ;;
+        build-asan) options=(-Doptimization=0 "${sanitizers[@]}" "$quickly") ;;
+        build-tsan) options=(-Doptimization=0 -Db_sanitize=thread "$quickly") ;;
+        build-races) options=(-Doptimization=1 -Db_sanitize=thread "$quickly -g1") ;;
         # Tracing comparisons does not help a grammar.
-        build-fuzz) options=(-Doptimization=1 "${sanitizers[@]}" -Dcpp_args=-fno-sanitize-coverage=trace-cmp) ;;
+        build-fuzz) options=(-Doptimization=1 "${sanitizers[@]}" "$quickly -g1 -fno-sanitize-coverage=trace-cmp") ;;
         build-planted) options=(-Dplanted_bugs=true) ;;
         build-coverage) options=(-Doptimization=0 -Dcoverage=true) ;;
         build-train) options=(-Dpgo=generate) ;;
         # The last two options keep variables out of the GOT, of which static glibc can address only 4,096 entries on arm64.
         build-arm64) options=(--cross-file .cache/arm64/cross.ini -Dprefer_static=true -Dopenssl="$PWD/.cache/arm64/openssl"
-            -Dtests=disabled -Db_staticpic=false -Dcpp_args=-fdirect-access-external-data) ;;
+            -Disal="$PWD/.cache/arm64/libisal" -Dtests=disabled -Db_staticpic=false -Dcpp_args=-fdirect-access-external-data) ;;
     esac
     local asked
     asked="$CXX ${options[*]} ${CXXFLAGS:-} $(pkg-config --list-package-names | grep -xE 'benchmark|grpc\+\+' | sort | xargs || true)"
@@ -64,8 +66,8 @@ release() {
     if [ -n "$CONDA" ]; then
         clean_after_update build "$(cat tools/environment.yml)"
     else
-        [ "$(openssl_directory)/version" -nt packaging/make_openssl ] || build_openssl "$(dpkg --print-architecture)"
-        clean_after_update build "$(dpkg-query -W "${LIBRARIES[@]}" libc6-dev "libstdc++-$GCC-dev"; cat "$(openssl_directory)/recipe")"
+        [ "$(own_libraries)/libisal/version" -nt packaging/make_library ] || build_libraries "$(dpkg --print-architecture)"
+        clean_after_update build "$(dpkg-query -W "${LIBRARIES[@]}" libc6-dev "libstdc++-$GCC-dev"; cat "$(own_libraries)"/*/recipe)"
     fi
     compile build "${@:-bin}"
     link_programs build
@@ -100,12 +102,15 @@ clean_after_update() {
     echo "$2" >"$1/library-versions"
 }
 
-openssl_directory() { echo "$PWD/.cache/$(dpkg --print-architecture)/openssl"; }
+own_libraries() { echo "$PWD/.cache/$(dpkg --print-architecture)"; }
 
-# build_openssl ARCHITECTURE COMPILER-FLAG...: builds it again if there is an update.
-build_openssl() {
-    say "building OpenSSL for $1"
-    packaging/make_openssl ".cache/$1/openssl" "$1" "clang-$LLVM" "${@:2}"
+# build_libraries ARCHITECTURE COMPILER-FLAG...: those that are not Debian's binaries. Each is built again if there is an update.
+build_libraries() {
+    local name
+    for name in openssl libisal; do
+        say "building $name for $1"
+        packaging/make_library $name ".cache/$1/$name" "$1" "clang-$LLVM" "${@:2}"
+    done
 }
 
 # The release binaries for arm64, in build-arm64, with the libraries that packaging/make_sysroot has unpacked.
@@ -113,7 +118,7 @@ cross_release() {
     local cache=$PWD/.cache/arm64 libraries=usr/lib/aarch64-linux-gnu
     local root=$cache/sysroot/root
     # Relative to OpenSSL's source directory, because the library records its compiler flags.
-    build_openssl arm64 --target=aarch64-linux-gnu --sysroot=../../sysroot/root
+    build_libraries arm64 --target=aarch64-linux-gnu --sysroot=../../sysroot/root
     cat >"$cache/cross.ini" <<TEXT
 [binaries]
 cpp = ['ccache', 'clang++-$LLVM', '--target=aarch64-linux-gnu', '--sysroot=$root']

@@ -96,7 +96,7 @@ need_seaweedfs() { from_conda seaweedfs weed seaweedfs; }
 
 need_compiler() {
     need "clang-$LLVM" g++ meson ninja-build ccache mold pkg-config python3 git ca-certificates curl dpkg-dev protobuf-compiler \
-        "${LIBRARIES[@]}" libgtest-dev libgmock-dev
+        "${LIBRARIES[@]}" libisal-dev nasm libgtest-dev libgmock-dev
 }
 
 need_clients() { need etcd-client etcd-server nghttp2-client openssl curl make @network @kubectl; }

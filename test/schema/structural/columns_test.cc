@@ -48,6 +48,8 @@ TEST(Columns, PrintEachTypeInItsWay) {
         {"boolean", ".spec.replicas", "null"},
         {"date", ".metadata.creationTimestamp", R"("60m")"},
         {"date", ".metadata.name", R"("<invalid>")"},
+        {"integer", "..cpu", "1"},
+        {"integer", ".spec.*.cpu", "1"},
         {"string", "no path", "null"},
     };
     for (const auto& c : kCases) {
@@ -56,7 +58,9 @@ TEST(Columns, PrintEachTypeInItsWay) {
         column->set_name("X");
         column->set_type(c.type);
         column->set_jsonpath(c.path);
-        const auto cells = Columns(version).cells(structural_test::object(kObject), kNow);
+        const Columns columns(version);
+        const std::string json = api::json_text(structural_test::object(kObject));
+        const auto cells = columns.cells(columns.projection().read(json).fields, kNow);
         ASSERT_EQ(cells.size(), 2U);
         EXPECT_EQ(api::json_text(cells[1]), c.cell) << c.type << " " << c.path;
     }
