@@ -4,6 +4,8 @@
 #include <fstream>
 #include <sstream>
 
+#include "test/support/source_root.h"
+
 namespace api_test {
 
 using google::protobuf::DescriptorPool;
@@ -122,7 +124,7 @@ void fill(Message* m, int depth) {
 }
 
 std::vector<std::vector<std::string>> facts(const std::string& name) {
-    std::ifstream in(std::string(SOURCE_ROOT) + "/api/facts/" + name);
+    std::ifstream in(source_root() + "/api/facts/" + name);
     std::vector<std::vector<std::string>> out;
     std::string line;
     std::getline(in, line);

@@ -6,6 +6,8 @@
 #include <string>
 #include <vector>
 
+#include "test/support/source_root.h"
+
 namespace api_test {
 
 template <std::size_t count>
@@ -18,7 +20,7 @@ struct Case {
 // `name`: below test/data/.
 template <std::size_t count>
 std::vector<Case<count>> read_cases(const std::string& name) {
-    std::ifstream in(std::string(SOURCE_ROOT) + "/test/data/" + name);
+    std::ifstream in(source_root() + "/test/data/" + name);
     std::vector<Case<count>> out;
     for (std::string line; std::getline(in, line);) {
         if (!line.starts_with("== ")) continue;

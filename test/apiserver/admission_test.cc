@@ -11,6 +11,7 @@
 #include "kinds/kind.h"
 #include "schema/conversion/conversion.h"
 #include "test/apiserver/object_fixture.h"
+#include "test/support/source_root.h"
 
 namespace apiserver {
 namespace {
@@ -52,7 +53,7 @@ TEST(AdmissionTable, PluginsRunWhereUpstreamsDo) {
         ours += fmt::format("{}{}{}{}\n", cell, (on & Plugin::kCreate) != 0 ? " CREATE" : "",
                             (on & Plugin::kUpdate) != 0 ? " UPDATE" : "",
                             (on & Plugin::kDelete) != 0 ? " DELETE" : "");
-    std::istringstream file(base::read_file(SOURCE_ROOT "/test/data/admission_plugins.txt").value());
+    std::istringstream file(base::read_file(source_root() + "/test/data/admission_plugins.txt").value());
     std::string upstream;
     for (std::string line; std::getline(file, line);)
         if (!line.empty() && !line.starts_with('#')) upstream += line + "\n";

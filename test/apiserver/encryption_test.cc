@@ -10,11 +10,12 @@
 #include "base/bytes.h"
 #include "base/file.h"
 #include "test/apiserver/registry_fixture.h"
+#include "test/support/source_root.h"
 
 namespace apiserver::encryption {
 namespace {
 
-const std::string kVectors = SOURCE_ROOT "/test/data/encryption/";
+const std::string kVectors = source_root() + "/test/data/encryption/";
 const std::string kSecretPath = "/registry/secrets/n/s";
 
 std::string config_with(std::string_view rules) {

@@ -8,7 +8,7 @@ sources = files(
 apiserver_test = executable('apiserver_test', joined ? run_command(join, sources, check: true).stdout().strip().split('\n') : sources,
   encryption_messages[1],
   cpp_pch: '../../apiserver/pch/apiserver_pch.h',
-  cpp_args: ['-DSOURCE_ROOT="@0@"'.format(meson.project_source_root())], dependencies: [apiserver_dep, dep_gtest])
+  link_with: source_root_lib, dependencies: [apiserver_dep, dep_gtest])
 test('apiserver', apiserver_test, suite: 'unit', protocol: 'gtest', timeout: 900, priority: 1)
 
 # Apart, so that ThreadSanitizer's build need not compile the others.

@@ -17,6 +17,7 @@
 #include "base/log.h"
 #include "base/planted_cluster.h"
 #include "test/cluster_sim/cluster.h"
+#include "test/support/source_root.h"
 
 // Exists only in a build with -fprofile-instr-generate.
 extern "C" [[gnu::weak]] int __llvm_profile_write_file();  // NOLINT(bugprone-reserved-identifier)
@@ -239,7 +240,7 @@ class Runner {
     }
 
     const Options options_;
-    const std::string grammar_file_ = SOURCE_ROOT "/test/cluster_sim/grammar.yaml";
+    const std::string grammar_file_ = source_root() + "/test/cluster_sim/grammar.yaml";
     boost::json::value grammar_ = or_exit(
         api::parse_yaml(or_exit(base::read_file(grammar_file_), grammar_file_)), grammar_file_);
     const std::function<Totals(const Story&)> play_ = start_cluster();

@@ -6,6 +6,6 @@ sources = files(
   'statefulset_test.cc', 'takeover_test.cc')
 controllers_test = executable('controllers_test', joined ? run_command(join, sources, check: true).stdout().strip().split('\n') : sources,
   cpp_pch: '../../client/pch/client_pch.h',
-  cpp_args: ['-DSOURCE_ROOT="@0@"'.format(meson.project_source_root())],
+  link_with: source_root_lib,
   dependencies: [apiserver_dep, controllers_dep, memory_api_dep, dep_gtest])
 test('controllers', controllers_test, suite: 'unit', protocol: 'gtest', timeout: 900, priority: 1)

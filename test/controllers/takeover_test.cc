@@ -9,6 +9,7 @@
 #include "net/pki.h"
 #include "schema/cel/program.h"
 #include "test/controllers/live_cluster.h"
+#include "test/support/source_root.h"
 
 namespace {
 
@@ -33,7 +34,7 @@ class MortalClient final : public test::ForwardingClient {
 
 const json::value& stories() {
     static const auto all =
-        api::parse_yaml(*base::read_file(SOURCE_ROOT "/test/data/takeover.yaml"));
+        api::parse_yaml(*base::read_file(source_root() + "/test/data/takeover.yaml"));
     CHECK(all.has_value(), "{}", all.error().message);
     return *all;
 }

@@ -23,7 +23,7 @@ if get_option('fuzz')
   endforeach
   api_fuzzer = executable('fuzz_api', 'api_target.cc', 'api/examples.cc', 'api/grammar.cc', 'api/requests.cc', 'api/server.cc',
     link_whole: fuzz_main, link_args: ['-fsanitize=fuzzer'],
-    cpp_args: ['-DSOURCE_ROOT="@0@"'.format(meson.project_source_root()), '-DSERVER_OPTIMIZATION=' + get_option('optimization')],
+    link_with: source_root_lib, cpp_args: ['-DSERVER_OPTIMIZATION=' + get_option('optimization')],
     override_options: hot, include_directories: inc_root, dependencies: [apiserver_dep, simulate_store_dep])
   # Its own oracle bounds memory and CPU time. The server lives on, so a leak check after each input would only take time.
   # With this much code, the entropic schedule would take more time than the requests.

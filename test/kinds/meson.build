@@ -3,6 +3,6 @@ sources = files(
   'size_rules_test.cc', 'table_test.cc', 'workload_rules_test.cc', 'written_test.cc')
 kinds_test = executable('kinds_test', joined ? run_command(join, sources, check: true).stdout().strip().split('\n') : sources,
   cpp_pch: '../../kinds/pch/kinds_pch.h',
-  cpp_args: ['-DSOURCE_ROOT="@0@"'.format(meson.project_source_root())],
+  link_with: source_root_lib,
   dependencies: [kinds_dep, dep_openssl, dep_gtest])
 test('kinds', kinds_test, suite: 'unit', protocol: 'gtest', timeout: 120)

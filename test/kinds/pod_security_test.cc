@@ -8,12 +8,13 @@
 
 #include "api/codec/json.h"
 #include "api/proto/core_v1_pod.pb.h"
+#include "test/support/source_root.h"
 
 namespace kinds {
 namespace {
 
 TEST(PodSecurity, PodsAreJudgedAsUpstreamDoes) {
-    std::ifstream in(std::string(SOURCE_ROOT) + "/test/data/pod_security.txt");
+    std::ifstream in(source_root() + "/test/data/pod_security.txt");
     int count = 0;
     for (std::string line; std::getline(in, line);) {
         if (line.empty() || line[0] == '#') continue;

@@ -28,12 +28,13 @@
 #include "api/codec/json.h"
 #include "api/patch/patch.h"
 #include "kinds/kind.h"
+#include "test/support/source_root.h"
 
 namespace kinds {
 namespace {
 
 namespace json = boost::json;
-const std::string kData = std::string(SOURCE_ROOT) + "/test/data/kinds/";
+const std::string kData = source_root() + "/test/data/kinds/";
 
 // Up to `mark`, which is taken away; all of it where there is none.
 std::string_view take(std::string_view* text, std::string_view mark) {

@@ -39,6 +39,7 @@
 
 #include "base/file.h"
 #include "raft/core/core.h"
+#include "test/support/source_root.h"
 
 namespace raft {
 namespace {
@@ -520,7 +521,7 @@ TEST_P(Traces, OutputIsAsExpected) {
 
 std::vector<std::filesystem::path> files() {
     std::vector<std::filesystem::path> out;
-    for (const auto& file : std::filesystem::directory_iterator(RAFT_TRACES))
+    for (const auto& file : std::filesystem::directory_iterator(source_root() + "/test/data/raft"))
         if (file.path().extension() == ".txt") out.push_back(file.path());
     std::sort(out.begin(), out.end());
     return out;

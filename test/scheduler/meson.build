@@ -5,6 +5,6 @@ sources = files(
   'plugins_test.cc', 'queue_test.cc', 'random_cluster.cc', 'scheduler_test.cc', 'trim_test.cc')
 scheduler_test = executable('scheduler_test', joined ? run_command(join, sources, check: true).stdout().strip().split('\n') : sources,
   cpp_pch: '../../client/pch/client_pch.h',
-  cpp_args: '-DSCHEDULER_CASES="@0@"'.format(meson.project_source_root() / 'test/data/scheduler'),
+  link_with: source_root_lib,
   dependencies: [scheduler_dep, memory_api_dep, dep_gtest])
 test('scheduler', scheduler_test, suite: 'unit', protocol: 'gtest', timeout: 300)

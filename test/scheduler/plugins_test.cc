@@ -19,6 +19,7 @@
 
 #include "api/codec/yaml.h"
 #include "scheduler/framework.h"
+#include "test/support/source_root.h"
 
 namespace {
 
@@ -128,7 +129,7 @@ class Case {
 class Plugins : public ::testing::TestWithParam<std::string> {};
 
 TEST_P(Plugins, SayWhatTheFileSays) {
-    const std::string path = std::string(SCHEDULER_CASES) + "/" + GetParam() + ".txt";
+    const std::string path = source_root() + "/test/data/scheduler/" + GetParam() + ".txt";
     std::ifstream in(path);
     std::string old;
     std::string now;
@@ -162,7 +163,7 @@ TEST_P(Plugins, SayWhatTheFileSays) {
 
 std::vector<std::string> files() {
     std::vector<std::string> out;
-    for (const auto& entry : std::filesystem::directory_iterator(SCHEDULER_CASES))
+    for (const auto& entry : std::filesystem::directory_iterator(source_root() + "/test/data/scheduler"))
         out.push_back(entry.path().stem().string());
     std::sort(out.begin(), out.end());
     return out;

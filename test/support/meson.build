@@ -14,3 +14,5 @@ test('support', support_test, suite: 'unit', protocol: 'gtest', timeout: 180)
 # An API server on a store in memory, for tests of what watches and changes objects.
 memory_api_lib = static_library('memory_api', 'memory_api.cc', dependencies: [apiserver_dep, dep_gtest])
 memory_api_dep = declare_dependency(link_with: memory_api_lib, dependencies: [apiserver_dep])
+source_root_lib = static_library('source_root', 'source_root.cc', include_directories: inc_root,
+  cpp_args: '-DSOURCE_ROOT="@0@"'.format(meson.project_source_root()))

@@ -27,7 +27,8 @@ run_load() { test/integration/in_own_network python3 test/conformance/load.py "$
 
 run_operations() {
     local file bad=0
-    for file in test/integration/{balancer,cluster_spec,host_sequences,restore_in_place}_test.py test/conformance/operations/*.py; do
+    for file in test/integration/{balancer,cluster_spec,host_sequences,restore_in_place}_test.py \
+        test/conformance/operations/{alerts,doctor_faults,large_and_bad_objects,renewal,under_systemd}.py; do
         test/integration/in_own_network python3 "$file" --long || bad=1
     done
     python3 test/integration/migration_test.py 2 --chain || bad=1

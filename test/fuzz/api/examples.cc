@@ -11,6 +11,7 @@
 #include "api/codec/json.h"
 #include "api/patch/patch.h"
 #include "base/check.h"
+#include "test/support/source_root.h"
 
 namespace fuzz {
 namespace {
@@ -34,7 +35,7 @@ json::array additions_of(std::string line) {
 }  // namespace
 
 std::map<std::string, std::vector<json::value>> read_examples() {
-    const std::filesystem::directory_iterator files(SOURCE_ROOT "/test/data/kinds");
+    const std::filesystem::directory_iterator files(source_root() + "/test/data/kinds");
     std::map<std::string, std::vector<json::value>> out;
     for (const auto& path : std::set<std::filesystem::path>(begin(files), end(files))) {
         if (path.extension() != ".txt") continue;

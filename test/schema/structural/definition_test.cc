@@ -5,6 +5,7 @@
 
 #include "base/file.h"
 #include "test/schema/structural/support.h"
+#include "test/support/source_root.h"
 
 namespace {
 
@@ -17,7 +18,7 @@ using testing::IsEmpty;
 
 Definition from_file(const std::string& name) {
     const auto text =
-        base::read_file(std::string(SOURCE_ROOT) + "/test/data/crds/" + name + ".yaml");
+        base::read_file(source_root() + "/test/data/crds/" + name + ".yaml");
     CHECK(text.has_value(), "{}", name);
     return message<Definition>(*text);
 }

@@ -5,6 +5,7 @@
 
 #include "base/file.h"
 #include "test/schema/structural/support.h"
+#include "test/support/source_root.h"
 
 namespace {
 
@@ -18,7 +19,7 @@ using testing::ElementsAre;
 using testing::IsEmpty;
 
 std::shared_ptr<const Schema> routes() {
-    const auto text = base::read_file(std::string(SOURCE_ROOT) + "/test/data/crds/routes.yaml");
+    const auto text = base::read_file(source_root() + "/test/data/crds/routes.yaml");
     CHECK(text.has_value());
     const auto definition = structural_test::message<Definition>(*text);
     return Schema::make(&definition.spec().versions(0).schema().openapiv3schema());

@@ -1,0 +1,5 @@
+#include "test/support/source_root.h"
+
+std::string source_root() {
+    return SOURCE_ROOT;
+}
