@@ -192,7 +192,7 @@ class Check {
             return std::ranges::count_if(simulation_.mirror().objects().all<Node>(), is_up);
         };
         const auto nodes_before = nodes();
-        check["coverage"] = {{"workloads", first.runs[0].at("health").as_array().size()},
+        check["coverage"] = {{"workloads", count_workloads(first)},
                              {"nodes", nodes_before},
                              {"nodesTried", critical_.size()},
                              {"zonesTried", zones_tried_}};
@@ -219,6 +219,15 @@ class Check {
         return {{"verdict", verdict_name(worst_verdict(round.runs))},
                 {"answer", answer_for(round, !setup_.baseline.findings.empty())},
                 {"leftOut", merged_caveats(round.runs)}};
+    }
+
+    // A DaemonSet is judged only as a part of a group.
+    std::size_t count_workloads(const Round& round) const {
+        std::set<std::string> daemon_sets;
+        for (const PodGroup& group : groups_.all)
+            for (const std::string& id : group.workloads)
+                if (id.starts_with("DaemonSet ")) daemon_sets.insert(id);
+        return round.runs[0].at("health").as_array().size() + daemon_sets.size();
     }
 
     // The Services whose workloads have neither a finding nor a note, the most important first.

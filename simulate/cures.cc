@@ -23,6 +23,13 @@ Cure unsafe(std::string text) {
     return {.text = std::move(text), .is_safe = false};
 }
 
+Cure reverted_by(const std::string& manager, Cure cure) {
+    if (cure.is_safe)
+        cure = unsafe("A patch would be reverted, so configure what manages it. " + cure.text);
+    cure.manager = manager;
+    return cure;
+}
+
 std::string shell_quoted(const std::string& text) {
     if (RE2::FullMatch(text, R"([\w./-]+)")) return text;
     return "'" + boost::replace_all_copy(text, "'", R"('\'')") + "'";
@@ -150,13 +157,15 @@ class WorkloadCures {
     // Names what manages the workload, and withholds the steps that an operator would revert.
     Cure for_its_manager(Cure cure) const {
         auto objects = std::vector{find_workload(id_, objects_), api::ObjectPtr(pod_)};
-        if (!pdbs_.empty() && !cure.steps.empty() &&
-            text_at(cure.steps[0], "/patch/kind") == "PodDisruptionBudget")
-            objects.push_back(pdbs_[0]);
+        for (const auto& step : cure.steps) {
+            const std::string kind = text_at(step, "/patch/kind");
+            if (kind == "PodDisruptionBudget") objects.push_back(pdbs_[0]);
+            if (kind == "HorizontalPodAutoscaler") objects.push_back(hpa_of(id_, objects_));
+        }
         for (const auto& object : objects) {
             if (object == nullptr) continue;
             if (const auto release = api::annotation(*object, "meta.helm.sh/release-name");
-                !release.empty())
+                !release.empty() && cure.manager.empty())
                 cure.manager = fmt::format("Helm release {}", release);
             const auto owner = dump_.managers.find(id_of(*object));
             const auto label = api::label(*object, "app.kubernetes.io/managed-by");
@@ -164,12 +173,7 @@ class WorkloadCures {
                                         : owner != dump_.managers.end() ? owner->second
                                         : label.ends_with("operator")   ? std::string(label)
                                                                         : "";
-            if (manager.empty()) continue;
-            if (cure.is_safe)
-                cure =
-                    unsafe("A patch would be reverted, so configure what manages it. " + cure.text);
-            cure.manager = manager;
-            break;
+            if (!manager.empty()) return reverted_by(manager, std::move(cure));
         }
         return cure;
     }
@@ -200,6 +204,10 @@ class WorkloadCures {
             return unsafe(
                 "It has no Service, so a second replica may repeat its work. Add one only with "
                 "leader election.");
+        if (replicas_ == 1 && is_unelected_controller(*pod_))
+            return unsafe(
+                "It is a controller, so a second replica may repeat its work. Add one only with "
+                "leader election.");
         return scale_to(wanted);
     }
 
@@ -227,6 +235,10 @@ class WorkloadCures {
                 patch_spec(*hpa, {{"minReplicas", replicas}, {"maxReplicas", most}}));
         }
         out.steps.push_back(step_on("scale", *owner_, {{"replicas", replicas}}));
+        const auto& m = api::meta_of(*owner_);
+        objects_.each_in<Pod>(m.namespace_(), [&](const Pod& pod) {
+            if (scales_deployment(pod, m.name())) out = reverted_by(workload_of(pod), out);
+        });
         return out;
     }
 

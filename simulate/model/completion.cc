@@ -11,6 +11,7 @@
 #include "hollow/hollow_pods.h"
 #include "kinds/kind.h"
 #include "simulate/model/dump.h"
+#include "simulate/model/nodes.h"
 
 namespace simulate {
 namespace {
@@ -281,6 +282,7 @@ void complete(Dump* dump) {
 
 void invent_nodes(Dump* dump) {
     std::map<std::string, std::shared_ptr<Node>> nodes;
+    std::vector<api::Labels*> servers;
     for (const PodPtr& pod : dump->objects.all<Pod>()) {
         const std::string& name = pod->spec().nodename();
         if (name.empty() || !controllers::is_active(*pod)) continue;
@@ -294,7 +296,11 @@ void invent_nodes(Dump* dump) {
         label_as_required(pod->spec(), labels);
         // In a DaemonSet's pod, the node's name has replaced the affinity.
         if (const auto* source = dump->template_of(*pod)) label_as_required(source->spec(), labels);
+        // The kubelet appends the node's name to that of a static pod.
+        if (api::key_of(*pod) == "kube-system/kube-apiserver-" + name) servers.push_back(labels);
     }
+    for (api::Labels* labels : servers)
+        labels->insert({kControlPlaneRole, ""});
     for (const auto& [name, node] : nodes)
         dump->set(node);
 }

@@ -58,7 +58,9 @@ void StandIns::on_pod(const Pod& pod, bool exists) {
         return;
     }
     const bool keeps_name = !owner.kind.starts_with("Replica") && owner.kind != "Job";
-    if ((exists && keeps_name) || unreplaced_.erase(uid) == 0 || api::is_terminal(pod)) return;
+    // The pod garbage collector fails the pods of a node that is gone.
+    const bool has_finished = api::is_terminal(pod) && disruption_of(pod).empty();
+    if ((exists && keeps_name) || unreplaced_.erase(uid) == 0 || has_finished) return;
     auto copy = unnamed_copy(pod);
     if (keeps_name)
         copy->mutable_metadata()->set_name(pod.metadata().name());

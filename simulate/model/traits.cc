@@ -17,6 +17,14 @@ std::string image_among(const RE2& programs, const Pod& pod) {
     return "";
 }
 
+bool has_flag(const Pod& pod, const RE2& flag) {
+    for (const auto& container : pod.spec().containers())
+        for (const auto* words : {&container.command(), &container.args()})
+            for (const std::string& word : *words)
+                if (RE2::FullMatch(word, flag)) return true;
+    return false;
+}
+
 }  // namespace
 
 bool needs_quorum(const Pod& pod) {
@@ -52,6 +60,21 @@ std::string local_data(const Pod& pod) {
                     return "an emptyDir";
             }
     return "";
+}
+
+bool is_unelected_controller(const Pod& pod) {
+    static const RE2 kName(R"(\b(operator|controller(-manager)?)$)");
+    static const RE2 kElection("--?((enable-)?leader-elect(ion)?(=true)?|election-id=.+)");
+    const std::string id = workload_of(pod);
+    // Each replica of an ingress controller is a proxy.
+    return RE2::PartialMatch(id, kName) && id.find("ingress") == id.npos &&
+           !has_flag(pod, kElection);
+}
+
+bool scales_deployment(const Pod& pod, const std::string& name) {
+    static const RE2 kAutoscaler("proportional-autoscaler|cluster-autoscaler");
+    return !image_among(kAutoscaler, pod).empty() &&
+           has_flag(pod, RE2("(?i)--target=deployment/" + RE2::QuoteMeta(name)));
 }
 
 bool is_of_platform(const api::Message& object) {

@@ -12,6 +12,10 @@ bool needs_quorum(const Pod& pod);
 std::string stateful_program(const Pod& pod);
 // "an emptyDir" or "a hostPath" if it writes data that does not move with it; otherwise "".
 std::string local_data(const Pod& pod);
+// Whether its workload is named like a controller, and none of its flags enables leader election.
+bool is_unelected_controller(const Pod& pod);
+// Whether it runs cluster-proportional-autoscaler for the Deployment of this name.
+bool scales_deployment(const Pod& pod, const std::string& name);
 // Whether the distribution or the cloud provider installs it, and reverts changes to it.
 bool is_of_platform(const api::Message& object);
 

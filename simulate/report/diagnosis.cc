@@ -217,7 +217,7 @@ Incident Diagnosis::incident_of(const std::string& id) {
     out.is_down = workload.ready() == 0;
     out.has_served = workload.ready_at_start > 0;
     out.is_singleton = workload.desired == 1;
-    const bool lacks_pods = workload.is_short() || workload.missing() > 0;
+    const bool lacks_pods = workload.is_short();
     // An autoscaler has made room.
     if (!lacks_pods && !out.blocks_drain && health_.disturbed().contains(kNewNodes))
         out.waits.erase(Cause::kNoRoom);

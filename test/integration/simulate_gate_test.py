@@ -93,6 +93,7 @@ def each_group_of_pods_has_a_floor() -> None:
     ranked = [(name, (cause, None)) for name, cause in wanted.items()]
     equal(list(causes(report).items()), [*ranked, ("unknown", ("quorum", "quorum"))])
     equal(set(rows(report, "notes")), {"even", "lonely", "mon-a", "mon-c", "mon-d"})
+    equal(report["coverage"]["workloads"], 12, "with the DaemonSet")
     equal(causes(check([*NODES[:2], *app("web", "aaab"), budget("web")])), {"web": ("below-floor", None)})
 
 
@@ -189,6 +190,32 @@ def no_cure_loses_data_or_is_reverted() -> None:
     contains(rows(check([*NODES, *app("web", "acd"), budget("web"), quota]))["web"]["detail"], "exceeded quota: team")
 
 
+def no_cure_scales_against_an_autoscaler_or_without_an_election() -> None:
+    flags = {"a-operator": [], "b-controller": ["--leader-elect=false"], "c-controller": ["--leader-elect"]}
+    scaler = {"image": "cluster-proportional-autoscaler:1", "command": ["/run", "--target=Deployment/dns"]}
+    objects = [*NODES[2:], *app("scaler", "c", container=scaler)]
+    for name in *flags, "dns", "queue":
+        objects += [*app(name, "c", container={"args": flags.get(name, [])}), service(name)]
+    spec = {"scaleTargetRef": {"apiVersion": "apps/v1", "kind": "Deployment", "name": "queue"}, "maxReplicas": 5}
+    keda = stored(manifest("keda.sh/v1alpha1", "ScaledObject", "queue"))
+    objects.append(stored(manifest("autoscaling/v2", "HorizontalPodAutoscaler", "queue", spec=spec), keda))
+    found = rows(check(objects))
+    equal([name for name, row in found.items() if row["commands"]], ["c-controller"])
+    equal([found[name]["managedBy"] for name in ("dns", "queue")], ["Deployment default/scaler", "ScaledObject queue"])
+
+
+def the_loss_of_unready_pods_is_no_finding() -> None:
+    bare = pod_of(workload("bare", 1)["spec"]["template"], "bare", "c", ready=False)
+    ordered = running(workload("db", 2, "StatefulSet"), "cd", ready=False)
+    check([*NODES[2:], *app("web", "cd"), budget("web"), bare, *ordered], code=0)
+
+
+def static_pods_show_the_control_plane_of_a_dump_without_nodes() -> None:
+    server = pod_of(workload("server", 1)["spec"]["template"], "kube-apiserver-a", "a", NODES[0])
+    server["metadata"] |= {"namespace": "kube-system", "annotations": {"kubernetes.io/config.mirror": "hash"}}
+    equal(list(rows(check([server, *app("web", "ab"), budget("web")]))), ["control plane"])
+
+
 def the_printed_commands_cure_a_live_cluster() -> None:
     objects = [workload("cart", 1), service("cart"), workload("pay", 2), pdb("pay", minAvailable=2)]
     pool = "--node-pool={name: main, count: 3, zones: [a, b, c]}"
@@ -233,6 +260,9 @@ main(
         only_what_is_new_and_in_scope_fails,
         a_mistake_in_the_gate_is_an_error,
         no_cure_loses_data_or_is_reverted,
+        no_cure_scales_against_an_autoscaler_or_without_an_election,
+        the_loss_of_unready_pods_is_no_finding,
+        static_pods_show_the_control_plane_of_a_dump_without_nodes,
         the_printed_commands_cure_a_live_cluster,
         a_chart_runs_on_the_default_cluster,
         every_run_ends,

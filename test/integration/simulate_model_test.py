@@ -151,6 +151,21 @@ def a_volume_attaches_to_one_node_at_a_time():
     summarizes(result, unfinishedRollouts=1, pendingPods=1)
 
 
+def a_provisioned_volume_attaches_as_its_driver_does() -> None:
+    spec = {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": 1}}, "storageClassName": "nfs"}
+    objects = [node("a"), manifest("v1", "PersistentVolumeClaim", "data", spec=spec), workload("web", 1, volumes=CLAIM)]
+    objects.append(manifest("storage.k8s.io/v1", "StorageClass", "nfs", provisioner="nfs.csi.k8s.io"))
+    steps = [{"addNodes": {"name": "new", "count": 1}}, {"cordon": {"name": "a"}}, update(image="next")]
+    for attaches in True, False:
+        driver = manifest("storage.k8s.io/v1", "CSIDriver", "nfs.csi.k8s.io", spec={"attachRequired": attaches})
+        summarizes(replay([*objects, driver], steps), unfinishedRollouts=int(attaches), pendingPods=int(attaches))
+
+
+def a_missing_owner_replaces_the_pods_of_a_missing_node() -> None:
+    pods = [deployed("web", ["gone"])[-1], running(workload("db", 1, "StatefulSet"), ["gone"])[-1]]
+    summarizes(replay(TWO + pods, []), readyPods=2)
+
+
 def without_a_quorum_nothing_is_replaced():
     roles = {"node-role.kubernetes.io/control-plane": "", "node-role.kubernetes.io/etcd": ""}
     objects = [*(node(name, 0, **roles) for name in "xyz"), *TWO, *deployed("web", "a")]
@@ -212,6 +227,8 @@ main(
         an_operators_pod_is_copied_and_casts_doubt_only_if_it_is_disturbed,
         absence_is_not_success,
         a_local_volume_does_not_move_to_a_new_node,
+        a_provisioned_volume_attaches_as_its_driver_does,
+        a_missing_owner_replaces_the_pods_of_a_missing_node,
         without_a_quorum_nothing_is_replaced,
         a_volume_attaches_to_one_node_at_a_time,
         an_hpa_follows_the_load,
