@@ -31,7 +31,7 @@ ROOT = pathlib.Path(__file__).resolve().parents[1]
 CLUSTER = ROOT / "examples/simulate/shop"
 # The picture is an excerpt: the answer, and the workloads of the worst trial.
 REPORT_STYLE = "<style>section:not([aria-label=Trial], [aria-label=Workloads]) { display: none }</style>"
-REPORT_SIZE = "1280,690"
+REPORT_SIZE = "1280,724"
 COLUMNS, LINES = 132, 13
 CELL_WIDTH, CELL_HEIGHT, MARGIN = 7.2, 18, 12
 NODES, PODS = 50, 500
