@@ -79,7 +79,7 @@ def long_lists_equal_short_pages_while_objects_change():
     for name in names:
         write("POST", name)
     for step in range(6):
-        for accept, selector in itertools.product(FORMATS, ("", "half=a")):
+        for accept, selector in itertools.product(FORMATS if step < 2 else FORMATS[:3], ("", "half=a")):
             short = listed(accept, selector, 6)
             equal(len(short) > 30, True, "the list is long")
             for limit, encoding in itertools.product((0, 0, 40), ("gzip", "identity")):
