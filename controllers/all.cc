@@ -21,6 +21,7 @@
 #include "controllers/nodes/node_lifecycle.h"
 #include "controllers/nodes/pod_gc.h"
 #include "controllers/nodes/resource_claims.h"
+#include "controllers/storage/local_volumes.h"
 #include "controllers/storage/volumes.h"
 #include "controllers/workloads/cronjob.h"
 #include "controllers/workloads/daemonset.h"
@@ -120,6 +121,8 @@ std::vector<Row> all() {
          }},
         {"ephemeral_volumes", "ephemeral-volume-controller",
          with_events(make_ephemeral_volumes, "ephemeral_volume")},
+        {"local_volumes", "persistent-volume-binder",
+         with_events(make_local_volumes, "persistentvolume-controller")},
         {"attach_detach", "attachdetach-controller",
          [](const Parts& p) {
              return make_attach_detach(p.loop, p.client, p.informers,

@@ -12,7 +12,7 @@ sources = files(
   'nodes/device_eviction.cc', 'nodes/node_lifecycle.cc', 'nodes/pod_gc.cc', 'nodes/resource_claims.cc', 'nodes/taint_eviction.cc',
   'storage/attach_detach.cc', 'storage/attachment_view.cc', 'storage/attachments.cc', 'storage/ephemeral_volumes.cc',
   'storage/volume_binder.cc', 'storage/volume_expansion.cc', 'storage/volume_indexes.cc', 'storage/volume_protection.cc',
-  'storage/volume_reclaim.cc',
+  'storage/volume_reclaim.cc', 'storage/local_volumes.cc',
   'workloads/autoscaler.cc', 'workloads/autoscaler_limits.cc', 'workloads/autoscaler_metrics.cc', 'workloads/autoscaler_usage.cc',
   'workloads/cron_plan.cc', 'workloads/cronjob.cc', 'workloads/daemon_plan.cc', 'workloads/daemonset.cc', 'workloads/deployment.cc',
   'workloads/deployment_status.cc', 'workloads/disruption.cc', 'workloads/job.cc', 'workloads/job_orphans.cc',

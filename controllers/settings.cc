@@ -45,6 +45,7 @@ constexpr UpstreamController kUpstreamControllers[] = {
     {"node-lifecycle-controller", "nodelifecycle", "node_lifecycle"},
     {"persistentvolume-attach-detach-controller", "attachdetach", "attach_detach"},
     {"persistentvolume-binder-controller", "persistentvolume-binder", "volume_binder"},
+    {"persistentvolume-binder-controller", "persistentvolume-binder", "local_volumes"},
     {"persistentvolume-expander-controller", "persistentvolume-expander", "volume_expansion"},
     {"persistentvolume-protection-controller", "pv-protection", "pv_protection"},
     {"persistentvolumeclaim-protection-controller", "pvc-protection", "pvc_protection"},

@@ -1,6 +1,7 @@
 #include "hosts/join_service.h"
 
 #include <algorithm>
+#include <boost/json.hpp>
 
 #include "base/bytes.h"
 #include "base/file.h"
@@ -8,6 +9,7 @@
 #include "base/sha256.h"
 #include "hosts/api_names.h"
 #include "hosts/put_at.h"
+#include "hosts/serving_certificate.h"
 
 namespace hosts {
 
@@ -36,6 +38,23 @@ int status_of(const base::Error& error) {
     }
 }
 
+base::Result<std::string> certify_kubelet(const HostFiles& files, net::Exchange& exchange,
+                                          const std::string& body) {
+    boost::system::error_code ec;
+    const auto request = boost::json::parse(body, ec);
+    const auto field = [&](const char* pointer) {
+        const auto* value = request.find_pointer(pointer, ec);
+        return value != nullptr && value->is_string() ? std::string(value->get_string()) : "";
+    };
+    const ServingClaim claim{exchange.peer() ? *exchange.peer() : net::PeerIdentity(),
+                             exchange.request().remote_address, field("/address")};
+    TRY(const Keyring keyring, files.open_keyring());
+    TRY(const auto spec, serving_spec(keyring, claim, Clock::now()));
+    TRY(const std::string certificate, issue_for(keyring.users, spec, field("/request")));
+    LOG_INFO("join", "issued a serving certificate to {:?} at {}", spec.common_name, claim.source);
+    return boost::json::serialize(boost::json::object{{"certificate", certificate}});
+}
+
 }  // namespace
 
 std::string served_by(std::string_view client_url) {
@@ -56,7 +75,7 @@ base::Awaitable<void> JoinService::serve(std::shared_ptr<net::Exchange> exchange
         response.headers.add(kServedByHeader, served_by(options_.stores.front()));
         co_return exchange->respond(std::move(response));
     }
-    if (target != kJoinPath)
+    if (target != kJoinPath && (target != kServingPath || !options_.has_workers))
         co_return exchange->respond(net::Response::of(404, "no such path: " + target));
     if (method != "POST")
         co_return exchange->respond(net::Response::of(405, "a join request must use POST"));
@@ -64,6 +83,12 @@ base::Awaitable<void> JoinService::serve(std::shared_ptr<net::Exchange> exchange
     if (!body)
         co_return exchange->respond(
             net::Response::of(status_of(body.error()), body.error().message));
+    if (target == kServingPath) {
+        const auto made = certify_kubelet(options_.files, *exchange, *body);
+        co_return exchange->respond(
+            made ? net::Response::of(200, *made, kJson)
+                 : net::Response::of(status_of(made.error()), made.error().message));
+    }
     auto answer = co_await join(std::move(*body));
     if (!answer) {
         // The client is not authenticated: it must not be able to flood the log.

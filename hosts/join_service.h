@@ -25,6 +25,7 @@ class JoinService {
         HostFiles files;
         Lifetimes lifetimes;
         std::vector<std::string> stores;  // client URLs that are told to who joins
+        bool has_workers = false;         // whether it serves kServingPath
     };
     // `store` is the API loop's.
     JoinService(std::shared_ptr<kvstore::Client> store, Options options)

@@ -1,7 +1,7 @@
 # hosts: what masters on hosts of their own have in common, and how a host becomes one. May use net/, base/ and the store's client.
 subdir('upstream_flags')
 sources = files(
-  'key_changes.cc', 'key_handover.cc',
+  'key_changes.cc', 'key_handover.cc', 'serving_certificate.cc',
   'api_names.cc', 'host_files.cc', 'join.cc', 'join_service.cc', 'keeper.cc', 'keyring.cc', 'kubeconfig.cc', 'presence.cc', 'secret_keys.cc')
 hosts_lib = static_library('hosts', joined ? run_command(join, sources, check: true).stdout().strip().split('\n') : sources,
   dependencies: [net_dep, base_dep, dep_json, kv_proto_dep])
@@ -27,10 +27,19 @@ sources += files(
   'lifecycle/engine/operation.cc', 'lifecycle/engine/rolling_change.cc', 'lifecycle/agent/follower.cc',
   'lifecycle/spec/convergence.cc', 'lifecycle/spec/setting_classes.cc', 'lifecycle/network_probes.cc',
   'lifecycle/doctor/diagnose_hosts.cc', 'lifecycle/doctor/diagnose_api.cc', 'lifecycle/backup/snapshot_objects.cc',
-  'lifecycle/addons.cc', 'lifecycle/upgrade.cc', 'lifecycle/kubernetes_upgrade.cc', 'lifecycle/quarantine.cc')
+  'lifecycle/addons.cc', 'lifecycle/upgrade.cc', 'lifecycle/kubernetes_upgrade.cc', 'lifecycle/quarantine.cc',
+  'lifecycle/remove_tree.cc', 'lifecycle/worker/cluster_profile.cc', 'lifecycle/worker/pod_tunnel.cc')
 lifecycle_lib = static_library('hosts_lifecycle', joined ? run_command(join, sources, check: true).stdout().strip().split('\n') : sources,
   link_with: secretbox_lib, override_options: small, dependencies: [hosts_dep, kv_admin_dep, client_dep, dep_libyaml, dependency('zlib', include_type: 'system')])
 lifecycle_dep = declare_dependency(link_with: lifecycle_lib, dependencies: [hosts_dep, kv_admin_dep, client_dep])
+
+# The host's side of a worker, which only coxctl needs.
+sources = files(
+  'lifecycle/worker/balancer.cc', 'lifecycle/worker/host_facts.cc', 'lifecycle/worker/host_network.cc',
+  'lifecycle/worker/node_credentials.cc', 'lifecycle/worker/programs.cc', 'lifecycle/worker/runtime.cc',
+  'lifecycle/worker/service.cc', 'lifecycle/worker/supervisor.cc', 'lifecycle/worker/worker_host.cc')
+worker_lib = static_library('hosts_worker', joined ? run_command(join, sources, check: true).stdout().strip().split('\n') : sources,
+  override_options: small, dependencies: [lifecycle_dep, dep_openssl])
 
 # From kubeadm and back.
 sources = files(

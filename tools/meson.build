@@ -22,8 +22,8 @@ sources = files(
   'coxctl/host_admin_commands.cc', 'coxctl/host_commands.cc', 'coxctl/import_commands.cc', 'coxctl/key_commands.cc',
   'coxctl/member_commands.cc', 'coxctl/recovery_commands.cc', 'coxctl/snapshot_commands.cc', 'coxctl/standby_commands.cc',
   'coxctl/credential_commands.cc', 'coxctl/migrate_commands.cc', 'coxctl/store_client.cc', 'coxctl/top_command.cc',
-  'coxctl/operation_commands.cc')
+  'coxctl/operation_commands.cc', 'coxctl/help.cc', 'coxctl/host_flags.cc')
 coxctl_exe = executable('coxctl', joined ? run_command(join, sources, check: true).stdout().strip().split('\n') : sources,
-  install: true, link_with: [describe_lib, migration_lib], override_options: small,
+  install: true, link_with: [describe_lib, migration_lib, worker_lib], override_options: small,
   dependencies: [program_dep, dep_cli, lifecycle_dep, scheduler_dep, top_dep])
 alias_target('bin', coxswain_exe, coxctl_exe)

@@ -5,6 +5,8 @@
 namespace tools {
 
 inline constexpr const char* kCoreDnsVersion = "v1.14.6";  // as in kubeadm 1.37
+// As in api/facts/releases.tsv.
+inline constexpr const char* kKubeProxyVersions[] = {"v1.34.4", "v1.35.4", "v1.36.3", "v1.37.3"};
 
 inline constexpr const char* kKubeProxyManifests = R"yaml(
 {apiVersion: v1, kind: ServiceAccount, metadata: {name: kube-proxy}}
@@ -49,6 +51,10 @@ spec:
       priorityClassName: system-node-critical
       hostNetwork: true
       nodeSelector: {kubernetes.io/os: linux}
+      affinity:  # coxctl's workers run their own
+        nodeAffinity:
+          requiredDuringSchedulingIgnoredDuringExecution:
+            nodeSelectorTerms: [{matchExpressions: [{key: coxswain-worker, operator: DoesNotExist}]}]
       tolerations: [{operator: Exists}]
       volumes:
       - {name: config, configMap: {name: kube-proxy}}

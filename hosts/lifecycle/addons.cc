@@ -20,6 +20,9 @@ namespace json = boost::json;
 
 namespace {
 
+static_assert(std::size(kKubeProxyVersions) ==
+              api::kNewestRelease.minor - api::kOldestRelease.minor + 1);
+
 struct Addon {
     std::string name;      // also of its workload and its container
     std::string resource;  // of the workload
@@ -46,7 +49,9 @@ base::Result<std::vector<Addon>> chosen_addons(const MasterHost& host,
     std::vector<Addon> out;
     for (const auto& name : options.names) {
         if (name == "kube-proxy")
-            out.push_back({name, "daemonsets", name, release.first_version(), kKubeProxyManifests});
+            out.push_back({name, "daemonsets", name,
+                           kKubeProxyVersions[release.minor - api::kOldestRelease.minor],
+                           kKubeProxyManifests});
         else if (name == "coredns")
             out.push_back(
                 {name, "deployments", "coredns/coredns", kCoreDnsVersion, kCoreDnsManifests});
@@ -54,28 +59,6 @@ base::Result<std::vector<Addon>> chosen_addons(const MasterHost& host,
             return base::invalid_argument("unknown add-on " + name +
                                           "; expected kube-proxy or coredns");
     }
-    return out;
-}
-
-// The values for the manifests. DNS is where the kubelets expect it.
-base::Result<std::map<std::string, std::string>> addon_values(const MasterHost& host) {
-    TRY(const Spec settings, host.settings());
-    TRY(const hosts::Keyring keyring, host.files().open_keyring());
-    TRY(const json::value cidr,
-        call_api(host, "GET", "/apis/networking.k8s.io/v1/servicecidrs/kubernetes"));
-    TRY(const auto services, api::parse_range(string_at(cidr, "/spec/cidrs/0")));
-    std::map<std::string, std::string> out{{"@ENDPOINT@", host.identity(keyring).api_url},
-                                           {"@POD_CIDR@", setting_of(settings, "cluster-cidr")},
-                                           {"@DOMAIN@", "cluster.local"},
-                                           {"@DNS_IP@", default_dns_address(services)}};
-    const auto map =
-        call_api(host, "GET", "/api/v1/namespaces/kube-system/configmaps/kubelet-config");
-    if (!map && map.error().code == base::Code::kNotFound) return out;
-    const auto kubelet = map ? api::parse_yaml(string_at(*map, "/data/kubelet")) : map.error();
-    if (!kubelet) return kubelet.error().with_context("the ConfigMap kubelet-config");
-    for (const auto& [name, field] :
-         {std::pair("@DOMAIN@", "/clusterDomain"), std::pair("@DNS_IP@", "/clusterDNS/0")})
-        if (!string_at(*kubelet, field).empty()) out[name] = string_at(*kubelet, field);
     return out;
 }
 
@@ -158,22 +141,47 @@ base::Status change_image(const MasterHost& host, const ImageChange& change,
 
 }  // namespace
 
+base::Result<std::map<std::string, std::string>> addon_values(const MasterHost& host) {
+    TRY(const Spec settings, host.settings());
+    TRY(const hosts::Keyring keyring, host.files().open_keyring());
+    TRY(const json::value cidr,
+        call_api(host, "GET", "/apis/networking.k8s.io/v1/servicecidrs/kubernetes"));
+    TRY(const auto services, api::parse_range(string_at(cidr, "/spec/cidrs/0")));
+    std::map<std::string, std::string> out{{"@ENDPOINT@", host.identity(keyring).api_url},
+                                           {"@POD_CIDR@", setting_of(settings, "cluster-cidr")},
+                                           {"@DOMAIN@", "cluster.local"},
+                                           {"@DNS_IP@", default_dns_address(services)}};
+    const auto map =
+        call_api(host, "GET", "/api/v1/namespaces/kube-system/configmaps/kubelet-config");
+    if (!map && map.error().code == base::Code::kNotFound) return out;
+    const auto kubelet = map ? api::parse_yaml(string_at(*map, "/data/kubelet")) : map.error();
+    if (!kubelet) return kubelet.error().with_context("the ConfigMap kubelet-config");
+    for (const auto& [name, field] :
+         {std::pair("@DOMAIN@", "/clusterDomain"), std::pair("@DNS_IP@", "/clusterDNS/0")})
+        if (!string_at(*kubelet, field).empty()) out[name] = string_at(*kubelet, field);
+    return out;
+}
+
 base::Status install_addons(const MasterHost& host, const AddonOptions& options) {
     TRY_VOID(host.check_not_standby());
     TRY(const auto addons, chosen_addons(host, options));
-    if (options.image.empty() == options.repository.empty())
+    if (!options.image.empty() && !options.repository.empty())
         return base::invalid_argument("pass either --image-repository or --image");
     TRY(auto values, addon_values(host));
+    const std::string repository =
+        options.repository.empty() ? "registry.k8s.io" : options.repository;
     std::vector<json::value> missing;
     for (const Addon& addon : addons) {
         values["@IMAGE@"] = options.image.empty()
-                                ? options.repository + "/" + addon.image + ":" + addon.version
+                                ? repository + "/" + addon.image + ":" + addon.version
                                 : options.image;
         std::string text = addon.manifests;
         for (const auto& [name, value] : values)
             boost::replace_all(text, name, api::json_quote(value));
         TRY(const auto objects, api::parse_yaml_documents(text));
         for (const json::value& object : objects) {
+            if (!options.only_kind.empty() && string_at(object, "/kind") != options.only_kind)
+                continue;
             const auto found = call_api(
                 host, "GET", collection_of(object) + "/" + string_at(object, "/metadata/name"));
             if (found) continue;
@@ -186,10 +194,12 @@ base::Status install_addons(const MasterHost& host, const AddonOptions& options)
     }
     for (const json::value& object : missing) {
         if (!options.dry_run) TRY_VOID(call_api(host, "POST", collection_of(object), object));
+        if (options.is_quiet) continue;
         say("{} {} {}", options.dry_run ? "would create" : "created", string_at(object, "/kind"),
             string_at(object, "/metadata/name"));
     }
-    if (missing.empty()) say("already installed; coxctl addons upgrade changes the images");
+    if (missing.empty() && !options.is_quiet)
+        say("already installed; coxctl addons upgrade changes the images");
     return {};
 }
 

@@ -11,11 +11,16 @@ namespace tools {
 
 struct AddonOptions {
     std::vector<std::string> names{"kube-proxy", "coredns"};
-    std::string repository;  // install: has the images kube-proxy and coredns/coredns
+    std::string repository;  // install: has kube-proxy and coredns/coredns; default: upstream's
     std::string image;       // of the only add-on in `names`, instead of this release's
     bool dry_run = false;
     base::Millis timeout{300'000};  // upgrade: for a rollout without progress
+    std::string only_kind;          // install: of the objects to create; default: all
+    bool is_quiet = false;
 };
+
+// The values for the manifests' @NAME@s. DNS is where the kubelets expect it.
+base::Result<std::map<std::string, std::string>> addon_values(const MasterHost& host);
 
 // Creates the objects that are missing, and changes none. It does not wait, because the pods need
 // workers and a CNI plugin.

@@ -77,6 +77,8 @@ base::Status Daemon::start(std::vector<std::string> command, int orphan_signal) 
         ::dup2(null, 0);
         ::dup2(out, 1);
         ::dup2(out, 2);
+        // Asio's sockets lack O_CLOEXEC.
+        ::close_range(STDERR_FILENO + 1, ~0U, CLOSE_RANGE_CLOEXEC);
         ::execvp(argv[0], argv.data());
         const int why = errno;
         (void)!::write(trouble[1], &why, sizeof why);

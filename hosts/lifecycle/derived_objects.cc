@@ -10,6 +10,7 @@
 #include "hosts/api_names.h"
 #include "hosts/lifecycle/agent/node_call.h"
 #include "hosts/lifecycle/host_api.h"
+#include "hosts/lifecycle/worker/cluster_profile.h"
 
 namespace tools {
 
@@ -117,8 +118,9 @@ void move_api_name(const std::string& from, const std::string& to,
 base::Status reconcile_derived_objects(const MasterHost& host) {
     // Short, because a shutdown waits for it.
     const ApiEndpoint api{host.api_url(), host.api_tls(), base::Millis(5000)};
-    TRY_VOID(update_kubeadm_config(host));
     TRY(const Spec settings, host.settings());
+    if (settings.contains(kPodNetworkKey)) TRY_VOID(publish_profile(host));
+    TRY_VOID(update_kubeadm_config(host));
     if (const std::string pods = setting_of(settings, "cluster-cidr"); !pods.empty())
         TRY_VOID(edit_line(api, {kKubeProxyConfig, "config.conf", "\nclusterCIDR: "},
                            [&](const std::string&) { return base::Result<std::string>(pods); }));

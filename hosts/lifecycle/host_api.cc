@@ -18,7 +18,8 @@ base::Result<json::value> call_api(const MasterHost& host, const std::string& me
 base::Result<json::value> ApiEndpoint::call(const std::string& method, const std::string& path,
                                             const json::value& body) const {
     TRY(const auto response,
-        http_call(url + path, tls, timeout, body.is_null() ? "" : json::serialize(body), method));
+        http_call(url + path, tls, timeout, body.is_null() ? "" : json::serialize(body), method,
+                  nullptr, token));
     boost::system::error_code ec;
     json::value out = json::parse(response.text(), ec);
     if (response.status / 100 == 2 && !ec) return out;

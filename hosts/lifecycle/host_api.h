@@ -12,6 +12,7 @@ struct ApiEndpoint {
     std::string url;
     net::ClientTls tls;
     base::Millis timeout{15'000};
+    std::string token{};  // a bearer token, if `tls` has no certificate
 
     // A PATCH is a merge patch. NotFound for 404, Aborted for 409, and Unavailable for other
     // failures. Any thread.

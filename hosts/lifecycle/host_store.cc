@@ -127,11 +127,16 @@ base::Result<std::string> make_join_line(const MasterHost& host, int uses,
     put.set_lease(granted.id());
     TRY(const auto done, call_at<pb::PutResponse>(store, "/etcdserverpb.KV/Put", put));
     (void)done;
+    TRY(const std::string arguments, join_arguments(host, made.text, life));
+    return fmt::format("coxctl {} {}", command, arguments);
+}
+
+base::Result<std::string> join_arguments(const MasterHost& host, const std::string& token,
+                                         std::chrono::seconds life) {
     TRY(const std::string authority, lasting_authority(host, life));
     TRY(const std::string digest, hosts::fingerprint(authority));
-    return fmt::format("coxctl {} {} --token {} --ca-hash {}", command,
-                       host.api_url().substr(std::string_view("https://").size()), made.text,
-                       digest);
+    return fmt::format("{} --token {} --ca-hash {}",
+                       host.api_url().substr(std::string_view("https://").size()), token, digest);
 }
 
 base::Result<hosts::Keyring> stored_keyring(const MasterHost& host, std::vector<std::string> urls,

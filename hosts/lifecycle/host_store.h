@@ -35,6 +35,9 @@ base::Status confirm_client_url(const MasterHost& host);
 // standby.
 base::Result<std::string> make_join_line(const MasterHost& host, int uses,
                                          std::chrono::seconds life, const char* command = "join");
+// The address, --token and --ca-hash of such a line.
+base::Result<std::string> join_arguments(const MasterHost& host, const std::string& token,
+                                         std::chrono::seconds life);
 
 // The keyring in the datastore, which needs a quorum. `urls` is as for host_target().
 base::Result<hosts::Keyring> stored_keyring(const MasterHost& host,

@@ -17,12 +17,14 @@ base::Task<net::Response> call_task(base::Loop* loop, net::ClientOptions options
 base::Result<net::Response> http_call(const std::string& url, std::optional<net::ClientTls> tls,
                                       base::Millis timeout, std::string body,
                                       const std::string& method,
-                                      std::shared_ptr<const net::Proxy> proxy) {
+                                      std::shared_ptr<const net::Proxy> proxy,
+                                      std::string bearer_token) {
     net::ClientOptions options;
     const auto slash = url.find('/', url.find("://") + 3);
     TRY(options.endpoint, net::Endpoint::parse(url.substr(0, slash)));
     options.tls = std::move(tls);
     options.proxy = std::move(proxy);
+    options.bearer_token = std::move(bearer_token);
     net::Request request;
     request.target = slash == std::string::npos ? "/" : url.substr(slash);
     if (!body.empty()) {

@@ -13,6 +13,7 @@ namespace tools {
 // is the PATCH of a server-side apply.
 base::Result<net::Response> http_call(const std::string& url, std::optional<net::ClientTls> tls,
                                       base::Millis timeout, std::string body = {}, const std::string& method = {},
-                                      std::shared_ptr<const net::Proxy> proxy = {});
+                                      std::shared_ptr<const net::Proxy> proxy = {},
+                                      std::string bearer_token = {});
 
 }  // namespace tools

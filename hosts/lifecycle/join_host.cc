@@ -259,6 +259,13 @@ void describe(const MasterHost& host, const JoinOptions& options, const std::str
 
 }  // namespace
 
+base::Result<ApiEndpoint> verify_cluster(const JoinOptions& options) {
+    ApiEndpoint out;
+    TRY(out.url, api_of(options.api));
+    TRY(out.tls.ca.pem, find_authority(out.url, options.ca_hash));
+    return out;
+}
+
 base::Status join_host(const JoinOptions& options) {
     TRY(const std::string api, api_of(options.api));
     HostOptions wanted = options.host;
@@ -273,6 +280,7 @@ base::Status join_host(const JoinOptions& options) {
     auto done = write_files(host, answer, own.key, options.standby);
     // Before the member is added: the cluster's settings may name files that this host lacks.
     if (done) done = check_config(host.config_file());
+    if (done && options.check) done = options.check(host, {api, host.api_tls()});
     if (!done) return (void)host.forget(), done;
     TRY(const Target store, host_target(host, answer.stores));
     const auto id = add_member(host, options, store);

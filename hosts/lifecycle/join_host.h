@@ -3,7 +3,7 @@
 
 #include <string>
 
-#include "hosts/lifecycle/master_host.h"
+#include "hosts/lifecycle/host_api.h"
 
 namespace tools {
 
@@ -17,7 +17,12 @@ struct JoinOptions {
     // Follows the store without a vote, and serves nobody.
     bool standby = false;
     bool dry_run = false;  // say what would be done
+    // A last check before the member is added, with its files written and the cluster's API.
+    std::function<base::Status(const MasterHost&, const ApiEndpoint&)> check{};
 };
+
+// The API at `options.api`, without credentials, if its CA matches `options.ca_hash`.
+base::Result<ApiEndpoint> verify_cluster(const JoinOptions& options);
 
 // When it serves, or the standby follows. A refusal leaves nothing on the host but what it needs to
 // ask again with the same token.

@@ -20,6 +20,7 @@
 #include "hosts/lifecycle/config_lines.h"
 #include "hosts/lifecycle/http_call.h"
 #include "hosts/lifecycle/own_address.h"
+#include "hosts/lifecycle/remove_tree.h"
 #include "hosts/lifecycle/settings.h"
 #include "hosts/lifecycle/spec/convergence.h"
 #include "hosts/lifecycle/systemd_unit.h"
@@ -35,11 +36,6 @@ namespace {
 constexpr const char* kState = "/var/lib/coxswain";
 constexpr const char* kUnits = "/etc/systemd/system/";
 constexpr base::Millis kCallTimeout{3000};
-
-bool has_systemd() {
-    std::error_code ignored;
-    return fs::is_directory("/run/systemd/system", ignored);
-}
 
 base::Status run_in_shell(const std::string& command) {
     const int code = std::system(command.c_str());
@@ -64,13 +60,6 @@ bool has_installed_unit() {
     std::error_code ignored;
     return (prefix == "/usr" || prefix == "/usr/local") &&
            fs::exists(prefix / "lib/systemd/system/coxswain.service", ignored);
-}
-
-std::string host_name() {
-    char text[256] = {};
-    (void)::gethostname(text, sizeof text - 1);
-    std::string out(text);
-    return out.substr(0, out.find('.'));
 }
 
 base::Status check_port(const std::string& host, std::uint16_t port, const char* flag) {
@@ -112,6 +101,18 @@ base::Result<hosts::Lifetimes> lifetimes_in(const std::vector<std::string>& sett
 
 }  // namespace
 
+bool has_systemd() {
+    std::error_code ignored;
+    return fs::is_directory("/run/systemd/system", ignored);
+}
+
+std::string short_host_name() {
+    char text[256] = {};
+    (void)::gethostname(text, sizeof text - 1);
+    std::string out(text);
+    return out.substr(0, out.find('.'));
+}
+
 base::Result<MasterHost> MasterHost::plan(HostOptions o, const std::vector<std::string>& settings,
                                           const std::string& towards) {
     TRY(o.lifetimes, lifetimes_in(settings));
@@ -119,7 +120,7 @@ base::Result<MasterHost> MasterHost::plan(HostOptions o, const std::vector<std::
     const bool is_usual = o.directory == kHostDirectory;
     if (o.state.empty()) o.state = is_usual ? kState : o.directory + "/state";
     TRY(o.state, absolute_path(o.state, "--state-dir"));
-    if (o.name.empty()) o.name = host_name();
+    if (o.name.empty()) o.name = short_host_name();
     TRY_VOID(hosts::check_master_name(o.name));
     for (const char* name : kOwnFiles)
         if (std::error_code ignored; fs::exists(o.directory + "/" + name, ignored))
@@ -496,7 +497,8 @@ base::Status MasterHost::forget() const {
         if (entry.path().filename().string().starts_with("cluster.key.before-"))
             fs::remove(entry.path(), ignored);
     remove_unused_spec_files(options_.directory, "");
-    fs::remove(files_.path(kAppliedFile), ignored);
+    for (const char* name : {kAppliedFile, kPodTunnelSocket})
+        fs::remove(files_.path(name), ignored);
     for (const char* name : kOwnFiles) {
         std::error_code ec;
         fs::remove(files_.path(name), ec);
@@ -567,14 +569,12 @@ base::Status MasterHost::remove() const {
     TRY_VOID(set_vip_service(false));
     TRY_VOID(stop());
     std::error_code ec;
-    fs::remove_all(vip_directory(*this), ec);
+    (void)remove_tree(vip_directory(*this));
     if (has_systemd())
         for (const auto& file : {unit_file(), drop_in_file(), unit_file() + ".d"})
             fs::remove(file, ec);
-    for (const fs::path& entry : data_entries(data_dir())) {
-        fs::remove_all(entry, ec);
-        if (ec) return base::unavailable("remove " + entry.string() + ": " + ec.message());
-    }
+    for (const fs::path& entry : data_entries(data_dir()))
+        TRY_VOID(remove_tree(entry));
     fs::remove(data_dir(), ec);
     fs::remove(daemon().log(), ec);
     fs::remove(options_.state + "/pid", ec);

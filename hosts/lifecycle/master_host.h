@@ -36,6 +36,12 @@ struct HostOptions {
 // In the host's directory: with what it last asked to join. Whoever asks again with the same has
 // not used the token twice.
 inline constexpr const char* kJoining = "joining.pem";
+// There too (worker/pod_tunnel.h).
+inline constexpr const char* kPodTunnelSocket = "pods.sock";
+
+bool has_systemd();
+// Without the domain.
+std::string short_host_name();
 
 class MasterHost {
   public:

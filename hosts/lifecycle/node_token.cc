@@ -106,6 +106,7 @@ std::string manifests(const std::string& address, const api::AddressRange& servi
            let_read("bootstrap-signer-clusterinfo", "kube-public/cluster-info",
                     R"({kind: User, name: "system:anonymous"})") +
            let_read("nodes-kubeadm-config", "kube-system/kubeadm-config", nodes) +
+           let_read("kube-proxy", "kube-system/kube-proxy", nodes) +
            let_read("kubelet-config", "kube-system/kubelet-config", nodes);
 }
 

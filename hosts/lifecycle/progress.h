@@ -12,6 +12,7 @@ namespace tools {
 // Prints one line to standard error, which keeps standard output free for the command's result.
 template <class... Args>
 void say(fmt::format_string<Args...> text, Args&&... args) {
+    (void)std::fflush(stdout);  // both may go to one file
     // Unlike fmt::print, this does not throw if the terminal is gone.
     (void)std::fputs((fmt::format(text, std::forward<Args>(args)...) + "\n").c_str(), stderr);
 }

@@ -203,7 +203,8 @@ RunbookPage worker_credentials(const RunbookFacts& facts) {
     return {
         "worker-credentials",
         "A worker node needs credentials of the new CA",
-        "The CAs were replaced. After a revocation, the node is NotReady.",
+        "The CAs were replaced. After a revocation, the node is NotReady. If coxctl has set it up, "
+        "run there what coxctl token create --worker prints, instead of these steps.",
         {{"each worker node", "", "",
           "Replace /etc/kubernetes/pki/ca.crt with " + facts.api_ca + " of " + facts.host + "."},
          {facts.host,

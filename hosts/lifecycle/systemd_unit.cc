@@ -100,6 +100,31 @@ RestrictSUIDSGID=yes
 WantedBy=multi-user.target
 )";
 
+// The containers' shims are in its cgroup, so systemd must signal only the service itself.
+constexpr const char* kWorkerUnitTemplate = R"([Unit]
+Description=Coxswain worker: kubelet, container runtime, pod network and DNS
+Documentation=man:coxctl(1)
+Wants=network-online.target
+After=network-online.target
+RequiresMountsFor=/var/lib/coxswain-worker/volumes /var/lib/kubelet
+ConditionPathExists={}
+StartLimitIntervalSec=0
+
+[Service]
+ExecStart={} worker
+Restart=always
+RestartSec=1
+KillMode=process
+Delegate=yes
+OOMPolicy=continue
+OOMScoreAdjust=-999
+LimitNOFILE=1048576
+TasksMax=infinity
+
+[Install]
+WantedBy=multi-user.target
+)";
+
 std::string without_specifiers(const std::string& text) {
     return boost::replace_all_copy(text, "%", "%%");
 }
@@ -129,6 +154,10 @@ std::string vip_unit(const std::string& coxctl, const std::string& directory,
         fmt::arg("program", unit_word(coxctl)), fmt::arg("files", unit_word("-" + files)),
         fmt::arg("files_argument", boost::replace_all_copy(unit_word(files), "$", "$$")),
         fmt::arg("directory", boost::replace_all_copy(unit_word(directory), "$", "$$")));
+}
+
+std::string worker_unit(const std::string& coxctl) {
+    return fmt::format(kWorkerUnitTemplate, without_specifiers(coxctl), unit_word(coxctl));
 }
 
 bool unit_runs(const std::string& unit, const std::string& program) {

@@ -15,6 +15,8 @@ std::string systemd_unit(const std::string& program, const std::string& config_f
 // The unit that runs `coxctl vip --dir directory`, which may write only to `files`.
 std::string vip_unit(const std::string& coxctl, const std::string& directory,
                      const std::string& files);
+// The unit that runs `coxctl worker`. Pods outlive it.
+std::string worker_unit(const std::string& coxctl);
 // Whether `unit`, of any release, runs `program`.
 bool unit_runs(const std::string& unit, const std::string& program);
 // Whether the text of drop-ins has a line that makes exactly `path` writable.

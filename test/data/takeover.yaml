@@ -209,6 +209,15 @@ volume_protection:
 ephemeral_volumes:
   - {create: pods/a, spec: {<<: *placed, volumes: [{name: v, ephemeral: &own {volumeClaimTemplate: {spec: *claim}}}, {name: w, ephemeral: *own}]}}
   - until: persistentvolumeclaims.map(c, c.metadata.name) == ['a-v', 'a-w']
+local_volumes:
+  - beside: volume_binder
+  - {create: nodes/n1, metadata: {labels: {coxswain-worker: "true"}, annotations: {volumes.coxswain/pvc-gone: keep}}}
+  - {create: storageclasses/local, provisioner: coxswain/local, volumeBindingMode: WaitForFirstConsumer}
+  - {create: persistentvolumeclaims/a, metadata: {annotations: &onN1 {volume.kubernetes.io/selected-node: n1}}, spec: {<<: *claim, storageClassName: local}}
+  - {create: persistentvolumeclaims/b, metadata: {annotations: *onN1}, spec: {<<: *claim, storageClassName: local, accessModes: [ReadWriteMany]}}
+  - until: "size(persistentvolumes) == 1 && nodes[0].metadata.annotations == {'volumes.coxswain/' + persistentvolumeclaims[0].spec.volumeName: 'keep'}"
+  - {delete: persistentvolumeclaims/a}
+  - until: "nodes[0].metadata.annotations == {'volumes.coxswain/' + persistentvolumes[0].metadata.name: 'delete'}"
 attach_detach:
   - beside: volume_binder
   - {create: nodes/n1, metadata: {annotations: {volumes.kubernetes.io/controller-managed-attach-detach: "true"}}, status: *ready}

@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """What the programs say to bad input: the flag, key or file is named, and nothing is lost."""
 import os
+import re
 import subprocess
 import tempfile
 import time
@@ -106,6 +107,30 @@ def help_tells_every_command():
         contains(run(COXSWAIN, command, "--help"), "--log-level")
 
 
-main([bad_flags_are_named, unknown_keys_of_the_configuration_are_named, a_directory_with_something_in_it_is_left_alone,
+def coxctl_helps_with_slips() -> None:
+    text = run(COXCTL, "help")
+    equal(max(map(len, text.splitlines())) <= 100, True, text)
+    services = text.split("Run by services:")[1].split("Examples:")[0]
+    equal(sorted(re.findall(r"^  (\S+)", services, re.M)), ["configure-service", "vip", "wake-clients", "worker"])
+    contains(run(COXCTL, "help", "init"), "Examples:\n  coxctl init --worker")
+    equal(run(COXCTL, "version"), run(COXCTL, "--version"))
+    refused([COXCTL], "Set up:")
+    refused([COXCTL, "stauts"], '"stauts"', "Did you mean status?")
+    refused([COXCTL, "token", "craete"], "Did you mean create?")
+    refused([COXCTL, "simulate"], "coxswain simulate")
+    refused([COXCTL, "init", "--dry-run", "--wroker"], "Did you mean --worker?")
+    refused([COXCTL, "init", "--dry-run", "--pod-network-cidr=10.0.0.0/8"], '--set "cluster-cidr')
+    refused([COXSWAIN, "init"], "coxctl init")
+
+
+def status_is_a_table_on_a_terminal() -> None:
+    cluster = Cluster("--members", "1", "--insecure")
+    head, row = run("script", "-qec", f"{COXCTL} status --cluster {cluster.dir}", os.devnull, stdin="").splitlines()
+    equal(row.index("leader"), head.index("ROLE"))
+    contains(cluster.coxctl("status"), "leader=true")
+    cluster.close()
+
+
+main([coxctl_helps_with_slips, status_is_a_table_on_a_terminal, bad_flags_are_named, unknown_keys_of_the_configuration_are_named, a_directory_with_something_in_it_is_left_alone,
       another_process_with_a_members_old_pid_is_left_alone, every_address_is_a_place_to_listen_and_none_to_be_found_at,
       a_health_port_does_not_take_the_port_of_a_member_that_is_down, help_tells_every_command])

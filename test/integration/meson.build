@@ -24,11 +24,11 @@ programs = [coxswain_exe, coxctl_exe]
 also_runs = {'chaos': check_history, 'contract': contract_test, 'differential': differential_test, 'grpc_client': grpc_client,
   'history': chaos_client, 'overload': flood, 'package': get_variable('installed', []), 'slow_hosts': check_history}
 # These start first, so that the run does not end with one of them alone.
-long_ones = ['hosts', 'host_sequences', 'differential', 'etcd_auth', 'package', 'migration']
+long_ones = ['worker_node', 'hosts', 'host_sequences', 'differential', 'etcd_auth', 'package', 'migration']
 foreach name : ['etcd_api', 'etcd_auth', 'member', 'leadership', 'etcd_breadth', 'kubectl', 'apply', 'failover', 'command_line', 'breakage',
     'doctor', 'balancer', 'failure_detectors', 'slow_hosts', 'cluster_spec', 'host_sequences', 'restore_in_place',
     'damage', 'empty_disk', 'repair', 'full_disk', 'snapshot', 'import', 'health_metrics', 'etcdctl', 'etcd3', 'grpc_client', 'tls', 'history', 'contract', 'differential', 'others_faults',
-    'service_account', 'serving', 'custom_resources', 'upstream_answers', 'controllers', 'stored_format', 'rights', 'security', 'authorization', 'answers', 'long_lists', 'webhooks', 'audit', 'pod_certificates', 'conversion', 'envtest', 'hosts', 'package', 'workloads', 'housekeeping', 'kubelet', 'node_joining', 'aggregation', 'deletion', 'autoscaling', 'stages', 'scheduler', 'chaos',
+    'service_account', 'serving', 'custom_resources', 'upstream_answers', 'controllers', 'stored_format', 'rights', 'security', 'authorization', 'answers', 'long_lists', 'webhooks', 'audit', 'pod_certificates', 'conversion', 'envtest', 'hosts', 'package', 'workloads', 'housekeeping', 'kubelet', 'node_joining', 'worker_node', 'aggregation', 'deletion', 'autoscaling', 'stages', 'scheduler', 'chaos',
     'role_isolation', 'crash', 'host_safety', 'responses', 'workers', 'docs', 'wire_nodes', 'top', 'monitoring', 'shutdown', 'bursts', 'reload',
     'encryption_file', 'encryption_hosts', 'flow_control', 'handshakes', 'overload', 'sso', 'external_access', 'admission_config', 'admission_scope', 'server_files', 'dual_stack',
     'dual_stack_controllers', 'devices', 'upstream_flags', 'revocation', 'hardening', 'migration', 'migration_systemd', 'egress', 'limits', 'launchers', 'local_cluster', 'simulate',

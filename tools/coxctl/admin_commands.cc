@@ -1,8 +1,10 @@
 // Commands on the store itself: status, hashes, compaction, leadership, alarms, leases.
 
+#include "hosts/lifecycle/host_api.h"
 #include "tools/coxctl/store_commands.h"
 
 #include <fmt/format.h>
+#include <unistd.h>
 
 #include <CLI/CLI.hpp>
 #include <boost/json.hpp>
@@ -48,9 +50,36 @@ std::string member_name_at(Target all, const net::Endpoint& endpoint) {
     return "";
 }
 
+void print_status_table(const json::array& rows) {
+    std::vector<std::array<std::string, 7>> table{
+        {"NAME", "ENDPOINT", "ROLE", "REVISION", "SIZE", "VERSION", "PROBLEM"}};
+    for (const json::value& row : rows) {
+        const bool is_known = !value_at(row, "/revision").is_null();
+        const char* role = value_at(row, "/leader") == true    ? "leader"
+                           : value_at(row, "/learner") == true ? "learner"
+                           : is_known                          ? "follower"
+                                                               : "unknown";
+        table.push_back(
+            {string_at(row, "/name"), string_at(row, "/endpoint"), role,
+             is_known ? json::serialize(row.at("revision")) : "",
+             is_known ? fmt::format("{:.1f} MiB", number_at(row, "/db_size") / (1 << 20)) : "",
+             string_at(row, "/version"), string_at(row, "/warning") + string_at(row, "/error")});
+    }
+    for (std::size_t column = 0; column + 1 < table[0].size(); ++column) {
+        std::size_t width = 0;
+        for (const auto& cells : table)
+            width = std::max(width, cells[column].size());
+        for (auto& cells : table)
+            cells[column].resize(width, ' ');
+    }
+    for (const auto& cells : table)
+        fmt::print("{}\n", fmt::join(cells, "  "));
+}
+
 // One line for every member; Unavailable when one of them does not answer. A learner need not serve
 // what is asked.
-base::Status each_member(const std::function<base::Result<json::object>(const Target&)>& ask) {
+base::Status each_member(const std::function<base::Result<json::object>(const Target&)>& ask,
+                         void (*for_terminal)(const json::array&) = nullptr) {
     TRY(const Target all, every_member());
     bool failed = false;
     json::array rows;
@@ -67,6 +96,8 @@ base::Status each_member(const std::function<base::Result<json::object>(const Ta
     }
     if (as_json())
         print_json(json::object{{"members", std::move(rows)}});
+    else if (for_terminal != nullptr && ::isatty(STDOUT_FILENO) == 1)
+        for_terminal(rows);
     else
         for (const auto& row : rows) {
             fmt::print("{}", std::string(row.at("endpoint").as_string()));
@@ -83,7 +114,7 @@ base::Status each_member(const std::function<base::Result<json::object>(const Ta
 
 base::Status print_status() {
     std::set<std::uint64_t> clusters;
-    TRY_VOID(each_member([&clusters](const Target& one) -> base::Result<json::object> {
+    const auto ask = [&clusters](const Target& one) -> base::Result<json::object> {
         TRY(auto s, call_at<pb::StatusResponse>(one, "/etcdserverpb.Maintenance/Status",
                                                 pb::StatusRequest()));
         clusters.insert(s.header().cluster_id());
@@ -105,7 +136,8 @@ base::Status print_status() {
         if (const auto warning = member_warning(metrics, s); !warning.empty())
             row["warning"] = warning;
         return row;
-    }));
+    };
+    TRY_VOID(each_member(ask, print_status_table));
     if (clusters.size() <= 1) return {};
     return base::Error(base::Code::kFailedPrecondition,
                        "these members belong to different clusters. After coxctl recover or "

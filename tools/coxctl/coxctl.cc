@@ -12,6 +12,7 @@
 #include "base/version.h"
 #include "tools/coxctl/cluster_commands.h"
 #include "tools/coxctl/explain_command.h"
+#include "tools/coxctl/help.h"
 #include "tools/coxctl/host_commands.h"
 #include "tools/coxctl/store_commands.h"
 #include "tools/describe.h"
@@ -23,7 +24,7 @@ std::string version_line() {
 }
 
 int main(int argc, char** argv) {
-    CLI::App app{"Administer Coxswain clusters."};
+    CLI::App app{"Administer Coxswain clusters.", "coxctl"};
     app.require_subcommand(1);
     app.set_version_flag("--version", version_line());
     base::set_log_level(base::LogLevel::kError);
@@ -51,10 +52,9 @@ int main(int argc, char** argv) {
                                              std::string(tools::kHostDirectory) + "/config.yaml"));
         return 0;
     }
-    if (tools::asks_for_description(argc, argv)) {
-        app.name("coxctl")->description("Administer Coxswain clusters.");
+    if (tools::asks_for_description(argc, argv))
         return tools::describe(app, 1, version_line(), argc, argv);
-    }
-    CLI11_PARSE(app, tools::take_cluster_run_command(argc, argv), argv);
-    return exit_code;
+    const int usage =
+        tools::parse_with_help(app, tools::take_cluster_run_command(argc, argv), argv);
+    return usage != 0 ? usage : exit_code;
 }

@@ -19,6 +19,7 @@
 #include "hosts/lifecycle/runbook.h"
 #include "hosts/lifecycle/secrets.h"
 #include "hosts/lifecycle/shell.h"
+#include "hosts/lifecycle/worker/cluster_profile.h"
 #include "kvstore/proto/rpc.pb.h"
 #include "tools/coxctl/host_commands.h"
 #include "tools/coxctl/store_client.h"
@@ -42,6 +43,7 @@ struct Flags {
     std::string replaces;
     bool standby = false;
     bool node = false;
+    bool worker = false;
     std::string page;
 } flags;
 
@@ -63,11 +65,17 @@ base::Status create_token() {
                 "--replace " + shell_word(flags.replaces) +
                 ": the cluster has no such member; coxctl member list shows the names");
     }
-    TRY(const std::string line,
-        flags.node ? make_node_join_line(host, seconds)
-                   : make_join_line(host, flags.uses, seconds, flags.standby ? "standby" : "join"));
+    TRY(const std::string line, flags.worker ? make_worker_join_line(host, seconds)
+                                : flags.node ? make_node_join_line(host, seconds)
+                                             : make_join_line(host, flags.uses, seconds,
+                                                              flags.standby ? "standby" : "join"));
     fmt::print("{}{}\n", line,
                flags.replaces.empty() ? "" : " --replace " + shell_word(flags.replaces));
+    TRY(const hosts::Keyring keyring, host.files().open_keyring());
+    if (flags.node && hosts::api_url(keyring, "").empty())
+        say("warning: without a VIP or a load balancer, these nodes depend on {} alone. Those of "
+            "coxctl token create --worker fail over by themselves",
+            host.name());
     return {};
 }
 
@@ -316,6 +324,11 @@ void add_host_admin_commands(CLI::App& app, int* exit_code) {
             "--node", flags.node,
             "Create a bootstrap token with which any number of worker nodes can run kubeadm join.")
         ->excludes("--replace", "--standby", "--uses");
+    create
+        ->add_flag("--worker", flags.worker,
+                   "Create a token with which any number of workers can run coxctl join. It grants "
+                   "only a node's permissions.")
+        ->excludes("--replace", "--standby", "--uses", "--node");
 
     auto* certs = app.add_subcommand(
         "certs", "Inspect and renew the certificates of this control-plane node.");

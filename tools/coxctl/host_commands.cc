@@ -28,6 +28,8 @@
 #include "hosts/lifecycle/shell.h"
 #include "hosts/lifecycle/spec/rollout.h"
 #include "hosts/lifecycle/vip.h"
+#include "hosts/lifecycle/worker/service.h"
+#include "hosts/lifecycle/worker/worker_host.h"
 #include "kvstore/admin/find_identity.h"
 #include "kvstore/proto/rpc.pb.h"
 #include "tools/coxctl/store_client.h"
@@ -45,6 +47,9 @@ struct Flags {
     HostOptions host;
     bool dry_run = false;
     JoinOptions join;
+    bool is_worker = false;
+    bool is_only_worker = false;
+    WorkerConfig worker;
     // init
     std::vector<std::string> api_names;
     std::vector<std::string> settings;
@@ -60,6 +65,7 @@ struct Flags {
     // leave
     bool yes = false;
     bool force = false;
+    bool deletes_volumes = false;
 } flags;
 
 void check_after(const MasterHost& host) {
@@ -72,6 +78,63 @@ void end_well(const MasterHost& host) {
     check_after(host);
     say("ready: {}", host.api_url());
     fmt::print("export KUBECONFIG={}\n", shell_word(host.files().kubeconfig()));
+    if (std::getenv("SUDO_USER") != nullptr)
+        say("only root can read that file; for your own user, run: sudo cat {} | install -Dm600 "
+            "/dev/stdin ~/.kube/coxswain && export KUBECONFIG=~/.kube/coxswain",
+            shell_word(host.files().kubeconfig()));
+}
+
+// --- workers
+
+base::Status read_worker_flags() {
+    flags.worker.name = flags.host.name;
+    flags.worker.host_directory = flags.host.directory;
+    if (flags.is_worker || flags.is_only_worker ||
+        (flags.worker.programs.empty() && flags.worker.runtime_socket.empty()))
+        return {};
+    return base::invalid_argument("--programs and --runtime-socket need --worker");
+}
+
+// `api` is as for plan_worker().
+base::Status plan_member_worker(const MasterHost& host, const Spec& settings,
+                                const ApiEndpoint* api) {
+    TRY(const ClusterProfile cluster, profile_of(settings));
+    TRY_VOID(check_worker_address(address_towards(host.api_url()).value_or(""), cluster));
+    TRY(flags.worker, plan_worker(flags.worker, cluster, api, flags.join.replaces));
+    return {};
+}
+
+base::Status add_member_worker(const MasterHost& host) {
+    if (!flags.is_worker) return {};
+    base::Status done = add_worker(flags.worker, host);
+    if (!done && !has_worker(flags.host.directory))
+        say("the control plane runs; to retry, run here what coxctl token create --worker prints");
+    return done;
+}
+
+bool is_only_worker() {
+    const auto member = MasterHost::open(flags.host.directory);
+    return !member && member.error().code == base::Code::kNotFound &&
+           has_worker(flags.host.directory);
+}
+
+// Does nothing without a worker.
+base::Status on_worker(const char* verb, base::Status (*run)()) {
+    if (!has_worker(flags.host.directory)) return {};
+    if (!flags.dry_run) return run();
+    return fmt::print("{} the worker on this host\n", verb), base::Status();
+}
+
+base::Status leave_worker() {
+    TRY(const WorkerConfig config, read_worker_config());
+    TRY_VOID(remove_worker({.deletes_volumes = flags.deletes_volumes, .force = flags.force}));
+    // A node may not delete itself.
+    const auto member = MasterHost::open(flags.host.directory);
+    const bool is_deleted =
+        member && !flags.force && call_api(*member, "DELETE", "/api/v1/nodes/" + config.name);
+    say("{} is no longer a worker{}", config.name,
+        is_deleted ? "" : "; run kubectl delete node " + config.name);
+    return {};
 }
 
 // --- init
@@ -154,7 +217,20 @@ base::Status check_dry_run(const MasterHost& host, hosts::Keyring keyring) {
     return check_planned_config(flags.host, keyring);
 }
 
-base::Status init() {
+base::Status print_join_lines(const MasterHost& host, bool has_workers) {
+    if (flags.masters > 1) {
+        TRY(const std::string line, make_join_line(host, flags.masters - 1, kTokenLife));
+        say("within one hour, run this command on each of the {} other control-plane nodes{}:",
+            flags.masters - 1, flags.is_worker ? ", if you want high availability" : "");
+        fmt::print("{}{}\n", line, flags.is_worker ? " --worker" : "");
+    }
+    if (!has_workers) return say("to add workers, see coxctl token create --help"), base::Status();
+    TRY(const std::string line, make_worker_join_line(host, kTokenLife));
+    say("to add a worker, run this command on it within one hour:");
+    return fmt::print("{}\n", line), base::Status();
+}
+
+base::Status complete_settings() {
     if (!flags.vip.empty()) flags.settings.push_back(spec_lines({{"vip", {flags.vip}}}).front());
     if (!flags.spec.empty()) {
         TRY(const Spec spec, read_spec(flags.spec));
@@ -164,12 +240,23 @@ base::Status init() {
     if (!flags.vip.empty() &&
         !spec_from_lines(flags.settings).value_or(Spec()).contains("proxy-protocol-port"))
         flags.settings.emplace_back("proxy-protocol-port: 6446");
+    if (flags.is_worker &&
+        !spec_from_lines(flags.settings).value_or(Spec()).contains(kPodNetworkKey))
+        flags.settings.emplace_back("pod-network: flannel");
+    return {};
+}
+
+base::Status init() {
+    TRY_VOID(read_worker_flags());
+    TRY_VOID(complete_settings());
     for (const auto& name : flags.api_names)
         if (auto valid = hosts::parse_api_name(name); !valid)
             return valid.error().with_context("--api-address");
     TRY(const MasterHost host, MasterHost::plan(flags.host, flags.settings, ""));
     TRY(const std::string vip_url, plan_vip(host));
     TRY(const hosts::Keyring keyring, first_keyring(host));
+    TRY(const Spec spec, spec_from_lines(keyring.settings));
+    if (flags.is_worker) TRY_VOID(plan_member_worker(host, resolve_spec(spec, {}), nullptr));
     say("initializing the first control-plane node, {}, at {}", host.name(), host.address());
     if (flags.dry_run) {
         if (!keyring.is_adopted) TRY_VOID(check_dry_run(host, keyring));
@@ -179,6 +266,7 @@ base::Status init() {
             "store data in {}\n"
             "{}\n",
             host.files().directory(), host.config_file(), host.data_dir(), host.describe_start());
+        if (flags.is_worker) fmt::print("write {}, and start the worker\n", kWorkerConfig);
         return {};
     }
     if (auto written = write_first_host(host, keyring); !written) {
@@ -193,24 +281,28 @@ base::Status init() {
         return ready.error().with_context("init failed and was rolled back");
     }
     bind_administrators(host);
+    TRY_VOID(add_member_worker(host));
     end_well(host);
     say("back up {} to another host: restoring a snapshot and its Secrets requires it. Do so again "
         "after coxctl revoke keys or revoke node",
         host.files().path("cluster.key"));
-    if (flags.masters < 2) return {};
-    TRY(const std::string line, make_join_line(host, flags.masters - 1, kTokenLife));
-    say("within one hour, run this command on each of the {} other control-plane nodes:",
-        flags.masters - 1);
-    fmt::print("{}\n", line);
-    return {};
+    return print_join_lines(host, spec.contains(kPodNetworkKey));
 }
 
 base::Status join() {
     flags.join.host = flags.host;
     flags.join.dry_run = flags.dry_run;
+    TRY_VOID(read_worker_flags());
+    if (flags.is_only_worker) return join_worker(flags.worker, flags.join);
+    if (flags.is_worker)
+        flags.join.check = [](const MasterHost& host, const ApiEndpoint& api) -> base::Status {
+            TRY(const Spec settings, host.settings());
+            return plan_member_worker(host, settings, &api);
+        };
     TRY_VOID(join_host(flags.join));
     if (flags.dry_run) return {};
     TRY(const MasterHost host, MasterHost::open(flags.host.directory));
+    TRY_VOID(add_member_worker(host));
     end_well(host);
     return {};
 }
@@ -218,7 +310,7 @@ base::Status join() {
 // --- leave
 
 // Takes it out of the store.
-base::Status leave_store(const MasterHost& host) {
+base::Status leave_store(const MasterHost& host, bool only_checks) {
     TRY(const Target store, host_target(host));
     const auto list = members_of(store);
     if (!list)
@@ -232,7 +324,7 @@ base::Status leave_store(const MasterHost& host) {
             own = &m;
     if (own == nullptr) return {};
     if (list->members_size() > 1)
-        return flags.dry_run ? base::Status() : remove_member(store, own->id());
+        return only_checks ? base::Status() : remove_member(store, own->id());
     if (flags.yes) return {};
     return base::Error(base::Code::kFailedPrecondition,
                        "this is the cluster's only control-plane node; add --delete-cluster to "
@@ -241,14 +333,16 @@ base::Status leave_store(const MasterHost& host) {
 }
 
 base::Status leave() {
+    if (is_only_worker()) return on_worker("remove", leave_worker);
     TRY(const MasterHost host, MasterHost::open(flags.host.directory));
     if (!flags.force) {
         const auto members = print_checkup(flags.host.directory, "before this node leaves");
         if (const std::string hazard = stop_hazard(members, host.name());
             !hazard.empty() && !has_quorum_without(members, host.name(), true))
             return base::Error(base::Code::kFailedPrecondition, hazard);
-        TRY_VOID(leave_store(host));
+        TRY_VOID(leave_store(host, true));
     }
+    TRY_VOID(on_worker("remove", leave_worker));
     if (flags.dry_run) {
         fmt::print(
             "remove member {} from the datastore\n"
@@ -257,6 +351,7 @@ base::Status leave() {
             host.name(), host.data_dir(), host.files().directory());
         return {};
     }
+    if (!flags.force) TRY_VOID(leave_store(host, false));
     TRY_VOID(host.remove());
     say("{} is no longer a control-plane node", host.name());
     std::error_code missing;
@@ -308,8 +403,9 @@ base::Status tell_address(const MasterHost& host) {
     return {};
 }
 
-base::Status tell_ready(const MasterHost& host) {
+base::Status tell_ready(const MasterHost& host, bool with_worker) {
     TRY_VOID(host.wait_ready(kReadyTimeout));
+    if (with_worker) TRY_VOID(on_worker("start", start_worker));
     check_after(host);
     if (host.is_standby())
         say("{} is replicating the cluster as a standby", host.name());
@@ -319,6 +415,12 @@ base::Status tell_ready(const MasterHost& host) {
 }
 
 base::Status start() {
+    if (is_only_worker())
+        return flags.address.empty()
+                   ? on_worker("start", start_worker)
+                   : base::invalid_argument(fmt::format(
+                         "--address: a worker follows its host's address, unless {} sets one",
+                         kWorkerConfig));
     TRY(MasterHost host, MasterHost::open(flags.host.directory));
     const bool moves = !flags.address.empty() && flags.address != host.address();
     if (flags.dry_run) {
@@ -330,7 +432,7 @@ base::Status start() {
     if (moves) TRY_VOID(move(&host));
     TRY_VOID(host.start());
     if (moves) TRY_VOID(tell_address(host));
-    return tell_ready(host);
+    return tell_ready(host, true);
 }
 
 // Package scripts, and those that shut a whole cluster down, get only a warning.
@@ -344,14 +446,20 @@ base::Status check_stop(const MasterHost& host, std::string_view when) {
 }
 
 base::Status stop() {
+    if (is_only_worker()) return on_worker("stop", stop_worker);
     TRY(const MasterHost host, MasterHost::open(flags.host.directory));
     TRY_VOID(check_stop(host, "before this node stops"));
+    TRY_VOID(on_worker("stop", stop_worker));
     if (flags.dry_run) return fmt::print("stop the control plane on this host\n"), base::Status();
     TRY_VOID(host.set_vip_service(false));
     return host.stop();
 }
 
 base::Status restart() {
+    if (is_only_worker() && !flags.rollout.restarts_all) {
+        TRY_VOID(on_worker("stop", stop_worker));
+        return on_worker("start", start_worker);
+    }
     TRY(const MasterHost host, MasterHost::open(flags.host.directory));
     flags.rollout.dry_run = flags.dry_run;
     if (flags.rollout.restarts_all) return roll_out(host, flags.rollout);
@@ -360,7 +468,7 @@ base::Status restart() {
     if (flags.dry_run)
         return fmt::print("restart the control plane on this host\n"), base::Status();
     TRY_VOID(host.restart());
-    return tell_ready(host);
+    return tell_ready(host, false);
 }
 
 base::Status configure_service() {
@@ -377,51 +485,22 @@ CLI::App* command(CLI::App& app, int* exit_code, const char* name, const char* h
     return sub;
 }
 
+void add_worker_options(CLI::App* sub) {
+    sub->add_flag("--worker", flags.is_worker, "Also run pods on this host.");
+    sub->add_option("--programs", flags.worker.programs,
+                    "Directory with node programs to use instead of those of the package "
+                    "coxswain-node or in PATH. Repeat the flag for several.")
+        ->check(CLI::ExistingDirectory);
+    sub->add_option("--runtime-socket", flags.worker.runtime_socket,
+                    "Socket of the host's own CRI runtime. Default: run a separate containerd.");
+}
+
 }  // namespace
-
-CLI::App* host_command(CLI::App& parent, int* exit_code, const char* name, const char* help,
-                       std::function<base::Status()> run, std::string* directory) {
-    auto* sub = file_command(parent, exit_code, name, help, std::move(run));
-    // CLI11 also applies the variable to the commands that were not chosen, which share `directory`.
-    const auto set = [sub, directory](const std::string& value) {
-        if (sub->parsed()) *directory = value;
-    };
-    sub->add_option_function<std::string>(
-           "--dir", set, "Directory with this node's configuration, certificates and keys.")
-        ->envname("COXSWAIN_HOST_DIR")
-        ->default_str(*directory);
-    return sub;
-}
-
-void add_host_options(CLI::App* sub, HostOptions* o) {
-    sub->add_option("--name", o->name, "Name of this control-plane node. Default: the hostname.");
-    sub->add_option("--address", o->address,
-                    "IP address or DNS name at which other hosts reach this one. Default: the "
-                    "source address of the default route.");
-    sub->add_option("--state-dir", o->state,
-                    "Directory for data, snapshots and the log. Default: /var/lib/coxswain, or the "
-                    "subdirectory state of a non-default --dir.");
-    sub->add_option("--api-port", o->api_port,
-                    "Port of the Kubernetes API. It must be the same on all control-plane nodes.")
-        ->capture_default_str();
-    sub->add_option("--client-port", o->client_port, "Port of the datastore's etcd API.")
-        ->capture_default_str();
-    sub->add_option("--peer-port", o->peer_port,
-                    "Port for Raft traffic between control-plane nodes.")
-        ->capture_default_str();
-}
-
-void add_join_options(CLI::App* sub, JoinOptions* o) {
-    sub->add_option("api", o->api, "Address (host:port) of the cluster's Kubernetes API.");
-    sub->add_option("--token", o->token, "Join token from coxctl init or coxctl token create.");
-    sub->add_option(
-        "--ca-hash", o->ca_hash,
-        "Hash of the cluster CA, with which this host verifies the cluster before it joins.");
-}
 
 void add_host_commands(CLI::App& app, int* exit_code) {
     auto* first = command(app, exit_code, "init",
                           "Create a cluster with this host as its first control-plane node.", init);
+    add_worker_options(first);
     add_host_options(first, &flags.host);
     first
         ->add_option(
@@ -452,8 +531,8 @@ void add_host_commands(CLI::App& app, int* exit_code) {
     snapshot->needs(pki);
     pki->needs(snapshot);
     auto* other = command(app, exit_code, "join",
-                          "Add this host to a cluster as a control-plane node. coxctl init and "
-                          "coxctl token create print the full command.",
+                          "Add this host to a cluster as a control-plane node, a worker or both. "
+                          "coxctl init and coxctl token create print the full command.",
                           join);
     add_join_options(other, &flags.join);
     for (const char* needed : {"api", "--token", "--ca-hash"})
@@ -463,13 +542,19 @@ void add_host_commands(CLI::App& app, int* exit_code) {
     other->add_flag("--force", flags.join.force,
                     "With --replace, remove that member even if it is running.");
     add_host_options(other, &flags.host);
+    add_worker_options(other);
+    other
+        ->add_flag("--worker-only", flags.is_only_worker,
+                   "Run pods but no control plane, with a token from coxctl token create --worker.")
+        ->excludes("--worker", "--force", "--state-dir", "--api-port", "--client-port",
+                   "--peer-port");
     command(app, exit_code, "start",
-            "Start the control plane on this host and wait until it is ready.", start)
+            "Start this host's control plane and worker, and wait until they are ready.", start)
         ->add_option("--address", flags.address,
                      "Change the IP address or DNS name at which other hosts reach this one.");
     command(app, exit_code, "stop",
-            "Stop this host's control plane gracefully, and keep it from starting at boot until "
-            "coxctl start.",
+            "Stop this host's control plane and worker until coxctl start, also across reboots. "
+            "Pods keep running.",
             stop)
         ->add_flag("--force", flags.rollout.force, "Proceed although this ends the quorum.");
     auto* again = command(app, exit_code, "restart",
@@ -491,6 +576,8 @@ void add_host_commands(CLI::App& app, int* exit_code) {
         "Remove this node from its cluster and delete its data, configuration and keys.", leave);
     last->add_flag("--delete-cluster", flags.yes,
                    "Allow removing the only control-plane node, which deletes the cluster.");
+    last->add_flag("--delete-volumes", flags.deletes_volumes,
+                   "Also delete the data of this worker's local PersistentVolumes.");
     last->add_flag("--force", flags.force,
                    "Do not contact the cluster. If it still exists, it keeps this node as a member "
                    "until coxctl member remove.");

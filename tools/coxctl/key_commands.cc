@@ -3,6 +3,7 @@
 #include "tools/coxctl/store_commands.h"
 
 #include <fmt/format.h>
+#include <unistd.h>
 
 #include <CLI/CLI.hpp>
 #include <boost/json.hpp>
@@ -79,6 +80,8 @@ base::Status get() {
     request.set_revision(range_args.revision);
     TRY(auto response, call<pb::RangeResponse>("/etcdserverpb.KV/Range", request));
     print_kvs(response);
+    if (response.count() == 0 && !range_args.key.starts_with('/') && ::isatty(STDERR_FILENO) == 1)
+        fmt::print(stderr, "no such datastore key; for Kubernetes objects, use kubectl get\n");
     return {};
 }
 

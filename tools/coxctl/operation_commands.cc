@@ -10,6 +10,8 @@
 #include "hosts/lifecycle/spec/rollout.h"
 #include "hosts/lifecycle/upgrade.h"
 #include "hosts/lifecycle/vip.h"
+#include "hosts/lifecycle/worker/service.h"
+#include "hosts/lifecycle/worker/worker_host.h"
 #include "tools/coxctl/host_commands.h"
 #include "tools/coxctl/store_client.h"
 
@@ -28,14 +30,22 @@ struct OperationFlags {
 
 base::Status run_doctor(const OperationFlags& given, int* exit_code) {
     const auto host = MasterHost::open(given.directory);
-    const Facts facts =
+    Facts facts =
         host ? gather_facts(*host, given.doctor) : Facts{.host_error = host.error().message};
+    if (has_worker(given.directory)) {
+        facts.is_only_worker = !host && host.error().code == base::Code::kNotFound;
+        for (const std::string& line : worker_problems())
+            if (!facts.kubelets || !facts.kubelets->problems.contains(line))
+                facts.worker_problems.push_back(line);
+    }
     const auto [findings, unfinished] = diagnose(facts);
     const auto errors = std::ranges::count(findings, true, &Finding::is_error);
     if (!as_json() && !unfinished.empty())
         fmt::print("Not checked within --timeout: {}.\n", fmt::join(unfinished, "; "));
     if (as_json())
         print_json(findings_json(facts));
+    else if (findings.empty() && facts.is_only_worker)
+        fmt::print("This worker is healthy. A control-plane node can check the whole cluster.\n");
     else if (findings.empty())
         fmt::print("{}\n", unfinished.empty() ? "The cluster is healthy."
                                               : "The other checks found no fault.");
@@ -112,7 +122,8 @@ void add_addon_commands(CLI::App& app, int* exit_code, OperationFlags& given) {
     };
     add("install", "Create the add-ons' objects that are missing.", install_addons)
         ->add_option("--image-repository", options.repository,
-                     "Registry or mirror that has the images kube-proxy and coredns/coredns.");
+                     "Registry or mirror that has the images kube-proxy and coredns/coredns. "
+                     "Default: registry.k8s.io.");
     add_timeout_option(
         add("upgrade", "Update the installed add-ons' images to this release's versions.",
             upgrade_addons),
@@ -196,6 +207,9 @@ void add_operation_commands(CLI::App& app, int* exit_code) {
     add_config_commands(app, exit_code, given);
     add_upgrade_command(app, exit_code, given);
     add_addon_commands(app, exit_code, given);
+    file_command(app, exit_code, "worker",
+                 "Run this worker's node programs. coxctl start runs this as a service.",
+                 serve_worker);
     host_command(
         app, exit_code, "vip",
         "Run HAProxy and keepalived for the cluster's VIP. coxctl start runs this as a service.",

@@ -2,6 +2,8 @@
 
 #include <CLI/CLI.hpp>
 #include <boost/json.hpp>
+#include <filesystem>
+#include <set>
 
 #include "hosts/lifecycle/backup/remote_snapshots.h"
 #include "hosts/lifecycle/backup/restore_in_place.h"
@@ -24,7 +26,30 @@ base::Status restore_command(const RecoveryOptions& options) {
     return with_local_snapshot(options, s3_flags, is_in_place ? restore_in_place : restore);
 }
 
+base::Status print_local_snapshots(const std::string& directory) {
+    std::set<std::filesystem::path> files;
+    std::error_code ec;
+    for (const auto& entry : std::filesystem::directory_iterator(directory, ec))
+        if (entry.path().extension() == ".db") files.insert(entry.path());
+    if (ec && ec.value() != ENOENT) return base::errno_error(ec.value(), directory);
+    boost::json::array list;
+    if (!as_json()) fmt::print("{:>12}  FILE\n", "BYTES");
+    for (const auto& file : files) {
+        const auto bytes = std::filesystem::file_size(file, ec);
+        if (ec) continue;  // it has just expired
+        list.push_back({{"file", file.string()}, {"bytes", bytes}});
+        if (!as_json()) fmt::print("{:>12}  {}\n", bytes, file.string());
+    }
+    if (as_json()) print_json(boost::json::object{{"snapshots", std::move(list)}});
+    return {};
+}
+
 base::Status print_snapshots() {
+    if (const auto host = MasterHost::open(flags.host.directory); host && s3_flags.url.empty()) {
+        TRY(const Spec settings, host->settings());
+        if (setting_of(settings, "snapshot-s3-url").empty())
+            return print_local_snapshots(setting_of(settings, "snapshot-dir"));
+    }
     TRY(const S3Bucket bucket, open_snapshot_bucket(s3_flags, flags.host.directory));
     TRY(const auto objects, list_snapshots(bucket, ""));
     boost::json::array list;
@@ -103,7 +128,8 @@ void add_recovery_commands(CLI::App& app, int* exit_code) {
 void add_snapshot_list_command(CLI::App& snapshot, int* exit_code) {
     auto* list = host_command(snapshot, exit_code, "list",
                               "List the snapshots in S3, by revision. On a control-plane node, "
-                              "the defaults come from config.yaml.",
+                              "the defaults come from config.yaml. Without a bucket, list its "
+                              "local snapshots.",
                               print_snapshots, &flags.host.directory);
     list->add_option("url", s3_flags.url, "Bucket and prefix, as s3://BUCKET/PREFIX.");
     add_s3_options(list);

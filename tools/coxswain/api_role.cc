@@ -18,6 +18,7 @@
 #include "base/log.h"
 #include "hosts/join_service.h"
 #include "hosts/lifecycle/haproxy_sync.h"
+#include "hosts/lifecycle/worker/pod_tunnel.h"
 #include "kvstore/history_compactor.h"
 #include "kvstore/prefixed_client.h"
 #include "kvstore/remote_client.h"
@@ -139,6 +140,11 @@ base::Result<apiserver::ApiServerOptions> server_options(const Config& config) {
     const auto proxy = https.or_environment().proxy();
     if (!proxy) return proxy.error().with_context("--https-proxy");
     options.egress.https = *proxy;
+    if (!config.store.pod_network.empty() && !options.egress.names.contains("cluster"))
+        options.egress.cluster =
+            pod_tunnel_proxy({{kPodNetworkKey, {}},
+                              {"host-dir", {config.host_dir}},
+                              {"cluster-cidr", config.controllers.cluster_cidrs}});
     if (!options.egress.control_plane) options.egress.control_plane = *proxy;
     TRY_VOID(configure_proxy_protocol(config, &options.http));
     options.audit = config.api.audit;
@@ -259,6 +265,7 @@ struct ApiLoop {
     base::Status admit_hosts(StoreRole* local) {
         TRY(const hosts::Lifetimes lives, lifetimes(config));
         hosts::JoinService::Options join{host_files(config), lives, {client_url(config)}};
+        join.has_workers = !config.store.pod_network.empty();
         joins = std::make_unique<hosts::JoinService>(store, std::move(join));
         api().mount(std::string(hosts::kPathPrefix), [this, local](auto exchange) {
             if (local != nullptr && exchange->target() == kBackendsPath)

@@ -6,6 +6,7 @@
 
 #include "base/log.h"
 #include "hosts/lifecycle/own_address.h"
+#include "hosts/lifecycle/worker/cluster_profile.h"
 #include "net/http.h"
 #include "tools/coxswain/auto_tls.h"
 
@@ -129,6 +130,14 @@ base::Status validate(const Config& c, FlagGroups groups) {
     }
     if (!c.store.vip.empty() && c.host_dir.empty())
         return base::invalid_argument("--vip works only on a node that coxctl has set up");
+    if (!c.store.pod_network.empty()) {
+        if (c.host_dir.empty())
+            return base::invalid_argument(
+                "--pod-network works only on a node that coxctl has set up");
+        TRY_VOID(profile_of({{kPodNetworkKey, {c.store.pod_network}},
+                             {"cluster-cidr", c.controllers.cluster_cidrs},
+                             {"service-cluster-ip-range", {c.api.service_range}}}));
+    }
     TRY_VOID(lifetimes(c));
     TRY_VOID(base::parse_duration("--shutdown-delay-duration", c.shutdown_delay));
     bool secure = true;

@@ -61,6 +61,10 @@ void add_host_flags(CLI::App& app, Config& c) {
          "\"none\" runs everything in one process. \"auto\" means \"process\" with --host-dir, "
          "otherwise \"none\".")
         ->check(CLI::IsMember({"auto", "process", "none"}));
+    flag(app, "pod-network", c.store.pod_network,
+         "Pod network of the workers that coxctl sets up. \"flannel\" is built in. With "
+         "\"external\", you install a CNI plugin. Set it in the cluster specification.")
+        ->check(CLI::IsMember({"flannel", "external"}));
     toggle(app, "standby", c.standby,
            "Run as a standby: replicate the datastore as a learner and do not serve the Kubernetes "
            "API. coxctl standby sets this flag.");

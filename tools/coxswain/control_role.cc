@@ -92,11 +92,18 @@ struct ControlRole::Impl {
     const std::string& authority_file() const {
         return config.controllers.root_ca.empty() ? config.tls.ca : config.controllers.root_ca;
     }
+    // With coxctl's workers, pods such as metrics-server also verify the kubelets.
+    base::Result<std::string> read_authority() const {
+        TRY(std::string pem, base::read_file(authority_file()));
+        if (config.store.pod_network.empty() || !config.controllers.root_ca.empty()) return pem;
+        TRY(const std::string users, base::read_file(host_files(config).users_authority()));
+        return pem + users;
+    }
     // It is replaced without a restart, as certificates are.
     void follow_authority() {
         if (authority_file().empty()) return;
         authority_timer.every(kLookAtAuthority, [this] {
-            auto pem = base::read_file(authority_file());
+            auto pem = read_authority();
             if (pem && net::parse_certificate(*pem)) manager->set_root_ca(std::move(*pem));
         });
     }
@@ -105,7 +112,7 @@ struct ControlRole::Impl {
     base::Status read_keys(controllers::ManagerOptions* options) const {
         if (kubeconfig.client.tls) options->root_ca = kubeconfig.client.tls->ca.pem;
         if (!authority_file().empty()) {
-            TRY(options->root_ca, base::read_file(authority_file()));
+            TRY(options->root_ca, read_authority());
         }
         const std::string& file = config.controllers.service_account_private_key.empty()
                                       ? config.api.service_account_signing_key

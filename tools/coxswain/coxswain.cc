@@ -298,6 +298,7 @@ int usage(std::FILE* out) {
                "\n"
                "Usage: coxswain COMMAND [flags]\n"
                "Run coxswain COMMAND --help to list a command's flags.\n"
+               "To set up and operate a cluster, use coxctl, as in: coxctl init --worker\n"
                "\n");
     for (const auto& command : kCommands)
         fmt::print(out, "  {:<16} {}\n", command.name, command.help);
@@ -369,7 +370,7 @@ int main(int argc, char** argv) {
     g_command_line.assign(argv, argv + argc);
     if (const auto program = tools::UpstreamProgram::find(argv[0])) return run_as(*program);
     const std::string_view first = argc > 1 ? argv[1] : "";
-    if (first == "--version") return fmt::print("{}\n", version_line()), 0;
+    if (first == "--version" || first == "version") return fmt::print("{}\n", version_line()), 0;
     if (tools::asks_for_description(argc, argv)) return describe_all(argc, argv);
     if (first == "--help" || first == "-h" || first == "help") return usage(stdout);
     const bool inspects = first == "__inspect-config";

@@ -3,10 +3,12 @@
 #include "api/address_range.h"
 #include "base/blocking.h"
 #include "base/file.h"
+#include "base/log.h"
 #include "hosts/fence.h"
 #include "hosts/keeper.h"
 #include "hosts/lifecycle/own_address.h"
 #include "hosts/lifecycle/self_restart.h"
+#include "hosts/lifecycle/worker/pod_tunnel.h"
 
 namespace tools {
 
@@ -72,7 +74,10 @@ base::Result<std::unique_ptr<HostRole>> HostRole::start(const Config& config, St
     TRY(auto options, keeper_options(config));
     auto impl = std::make_unique<Impl>();
     impl->loop.start();
+    base::Status tunnel;
     impl->loop.run_and_wait([&] {
+        if (!config.store.pod_network.empty())
+            tunnel = start_pod_tunnel(impl->loop, impl->tasks, config.host_dir);
         impl->keeper = std::make_unique<hosts::Keeper>(impl->loop, store.client(impl->loop),
                                                        std::move(options), g_prepared_serial);
         impl->keeper->start();
@@ -81,6 +86,9 @@ base::Result<std::unique_ptr<HostRole>> HostRole::start(const Config& config, St
             impl->tasks.spawn("fence", stop_serving_when_fenced(store.client(impl->loop), files,
                                                                 !config.store.etcd_server.empty()));
     });
+    // A full disk must not keep the member from starting.
+    if (!tunnel)
+        LOG_ERROR("main", "cannot reach webhooks through kubelets: {}", tunnel.error().message);
     impl->started = true;
     return std::unique_ptr<HostRole>(new HostRole(std::move(impl)));
 }

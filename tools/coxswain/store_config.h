@@ -68,6 +68,7 @@ struct StoreConfig {
     // `coxctl vip` reads these from config.yaml. The server's certificate includes the VIP.
     std::string vip;
     int vip_router_id = 0;
+    std::string pod_network;
 };
 
 void add_flags(CLI::App& app, StoreConfig& config);

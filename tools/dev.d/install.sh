@@ -89,6 +89,7 @@ need_npm() { command -v npm >/dev/null || need npm; }
 need_yaml() { python3 -c 'import yaml' 2>/dev/null || need python3-yaml; }
 need_network() { need haproxy keepalived iproute2 nftables procps; }
 need_nodes() { need containerd runc containernetworking-plugins iptables busybox-static bind9-dnsutils netcat-openbsd @root @kubernetes; }
+need_node_package() { need gcc libseccomp-dev pkg-config @go; packaging/node/build.py "$@"; }
 need_linters() { need clang-22 clang-tidy-22 libbenchmark-dev mypy @formatters; }
 need_sanitizers() { need "libclang-rt-$LLVM-dev" "llvm-$LLVM"; }
 need_kubernetes() { from_conda kubernetes kubelet kubernetes-server=1.34.3; }
@@ -103,6 +104,8 @@ need_clients() { need etcd-client etcd-server nghttp2-client openssl curl make @
 
 need_tests() {
     need tmux python3-pytest libgrpc++-dev protobuf-compiler-grpc @compiler @clients @formatters @stages @npm
+    need containerd runc containernetworking-plugins iptables busybox-static
+    (from_conda coredns coredns coredns=1.8.4) || say "skipping the test that needs CoreDNS"
     from_npm etcd3 etcd3@1.1.2
     from_npm oidc oidc-provider@8.8.1
     (need_kubernetes && need_seaweedfs) || say "skipping the tests that need kube-apiserver or SeaweedFS"

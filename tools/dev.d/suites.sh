@@ -25,6 +25,13 @@ run_micro() { release bench/micro/micro; build/bench/micro/micro "$@"; }
 run_emulation() { KUBERNETES_VERSION=${KUBERNETES_VERSION:-1.34} python3 test/conformance/emulation.py "$@"; }
 run_load() { test/integration/in_own_network python3 test/conformance/load.py "$@"; }
 
+run_tutorial() {
+    rm -rf build/tutorial
+    cmd_package build/tutorial
+    need_node_package build/tutorial
+    python3 test/conformance/nodes/tutorial.py build/tutorial
+}
+
 run_operations() {
     local file bad=0
     for file in test/integration/{balancer,cluster_spec,host_sequences,restore_in_place}_test.py test/conformance/operations/*.py; do

@@ -6,6 +6,7 @@
 #include "base/file.h"
 #include "hosts/lifecycle/host_api.h"
 #include "hosts/lifecycle/http_call.h"
+#include "hosts/lifecycle/worker/pod_tunnel.h"
 #include "net/https_proxy.h"
 
 namespace tools {
@@ -17,8 +18,8 @@ base::Status probe_server(const ServerProbe& probe, const Spec& settings, base::
     const net::HttpsProxySettings https{setting_of(settings, "https-proxy"),
                                         setting_of(settings, "no-proxy")};
     TRY(const auto proxy, https.or_environment().proxy());
-    const auto response =
-        http_call(probe.url, tls, timeout, "", "GET", probe.server_name.empty() ? proxy : nullptr);
+    const auto response = http_call(probe.url, tls, timeout, "", "GET",
+                                    probe.server_name.empty() ? proxy : pod_tunnel_proxy(settings));
     if (probe.issuer.empty()) {
         // That alert comes from a server that we have verified.
         if (response || response.error().message.find("certificate required") != std::string::npos)

@@ -3,7 +3,9 @@
 #include <fmt/chrono.h>
 
 #include <boost/json.hpp>
+#include <sstream>
 
+#include "api/worker_names.h"
 #include "base/bytes.h"
 #include "client/kubeconfig.h"
 #include "hosts/join_service.h"
@@ -161,6 +163,14 @@ base::Result<Kubelets> ApiProber::kubelets() const {
                 if (string_at(condition, "/type") == "Ready")
                     (string_at(condition, "/status") == "True" ? out.ready : out.not_ready)
                         .push_back(name);
+            if (out.ready.empty() || out.ready.back() != name) continue;
+            out.own += object_at(node, "/metadata/labels").count(api::kWorkerLabel);
+            std::istringstream lines(
+                string_at(node, std::string("/metadata/annotations/") + api::kWorkerProblems));
+            for (std::string line; std::getline(lines, line);) {
+                std::erase_if(line, [](unsigned char c) { return c < ' '; });
+                out.problems[line].push_back(name);
+            }
         }
         next = string_at(page, "/metadata/continue");
         if (next.empty()) return out;
@@ -179,6 +189,25 @@ TextByName ApiProber::kubelet_errors(std::vector<std::string> nodes) const {
             out[node] = response.error().message;
         else if (response->status != 200)
             out[node] = fmt::format("HTTP status {}, {:.300}", response->status, response->text());
+    }
+    return out;
+}
+
+base::Result<TextByName> ApiProber::addon_faults(const Kubelets& kubelets) const {
+    TextByName out;
+    for (const std::string name : {"daemonsets/kube-proxy", "deployments/coredns"}) {
+        const auto found = call("GET", "/apis/apps/v1/namespaces/kube-system/" + name);
+        if (!found) {
+            if (found.error().code != base::Code::kNotFound) return found.error();
+            // Without any of coxctl's workers, something else may replace it.
+            if (kubelets.own > 0 && kubelets.own < kubelets.ready.size()) out[name] = "";
+            continue;
+        }
+        const double wanted = number_at(*found, "/spec/replicas") +
+                              number_at(*found, "/status/desiredNumberScheduled");
+        const double ready =
+            number_at(*found, "/status/readyReplicas") + number_at(*found, "/status/numberReady");
+        if (ready < wanted) out[name] = fmt::format("has {} of {} pods ready", ready, wanted);
     }
     return out;
 }

@@ -20,6 +20,8 @@ struct ApiProber {
     base::Result<Kubelets> kubelets() const;
     // For the first few of `nodes`, why the API server cannot reach the kubelet.
     TextByName kubelet_errors(std::vector<std::string> nodes) const;
+    // By the name that kubectl takes, such as deployments/coredns. "" means missing.
+    base::Result<TextByName> addon_faults(const Kubelets& kubelets) const;
     base::Result<TextByName> api_services() const;
     base::Result<Webhooks> webhooks() const;
     // Uses `kubeconfig`, and finds the `nodes` that its server never reaches.

@@ -19,6 +19,16 @@ struct Checks {
             {is_error, check, std::move(subject), problem + ".", std::move(cure)});
     }
 
+    // `line` is a worker's own report: the problem, and perhaps its cure in further sentences.
+    void add_worker_problem(const std::vector<std::string>& nodes, const std::string& line) const {
+        const std::size_t end = line.find(". ");
+        add(kWarning, "worker", nodes.front(),
+            fmt::format("On {}{}: {}", nodes.front(),
+                        nodes.size() > 1 ? fmt::format(" and {} more", nodes.size() - 1) : "",
+                        line.substr(0, end)),
+            end == line.npos ? "Run journalctl -u coxswain-worker there." : line.substr(end + 2));
+    }
+
     // Whether the fact is known, with a finding if it was sought in vain.
     template <class T>
     bool has(const Fact<T>& fact, const std::string& what) const {

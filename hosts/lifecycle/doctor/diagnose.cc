@@ -113,7 +113,8 @@ struct MemberChecks : Checks {
                        "Run coxctl start on each node.");
         // A recovery can lose writes, so it is no cure while enough hosts exist.
         const char* cure =
-            "Start the other hosts, or repair the network to them. Only if they are lost for good, "
+            "Start the other hosts, or repair the network to them. Only if they are permanently "
+            "lost, "
             "run coxctl recover, which can lose the latest writes.";
         if (2 * (running + stopped) > voters) cure = "Run coxctl start on the stopped nodes.";
         if (2 * running > voters)
@@ -238,6 +239,9 @@ std::vector<MemberState> member_states(const Facts& facts) {
 Diagnosis diagnose(const Facts& facts) {
     Diagnosis out;
     const Checks checks{facts, out};
+    for (const std::string& line : facts.worker_problems)
+        checks.add_worker_problem({"this host"}, line);
+    if (facts.is_only_worker) return out;
     if (facts.on_etcd) {
         checks.add(Checks::kWarning, "unchecked", "the cluster", "This node still serves from etcd",
                    "Run coxctl migrate, or coxctl migrate rollback.");

@@ -20,6 +20,7 @@ struct ApiChecks : Checks {
         check_canary("scheduler", facts.scheduler);
         check_quarantine();
         if (has(facts.kubelets, "the kubelets")) check_kubelets(*facts.kubelets);
+        if (has(facts.addons, "the add-ons")) check_addons();
         check_issuers();
         if (has(facts.webhooks, "the webhooks"))
             for (const Webhook& hook : facts.webhooks->hooks)
@@ -105,7 +106,20 @@ struct ApiChecks : Checks {
         }
     }
 
+    void check_addons() {
+        for (const auto& [name, fault] : *facts.addons)
+            if (fault.empty())
+                add(kWarning, "addon", name, "The Nodes that coxctl has not set up lack " + name,
+                    "Run coxctl addons install.");
+            else
+                add(kWarning, "addon", name, name + " " + fault,
+                    "Run kubectl -n kube-system describe pods " + name.substr(name.find('/') + 1) +
+                        ".");
+    }
+
     void check_kubelets(const Kubelets& kubelets) {
+        for (const auto& [line, nodes] : kubelets.problems)
+            add_worker_problem(nodes, line);
         if (const auto& down = kubelets.not_ready; !down.empty())
             add(kWarning, "nodes", "",
                 fmt::format("{} of {} Nodes are not ready, such as {}", down.size(),

@@ -97,8 +97,10 @@ struct Kubelets {
     Groups by_version;
     std::vector<std::string> ready;
     std::vector<std::string> not_ready;
+    std::size_t own = 0;  // the ready ones that coxctl has set up
+    Groups problems;      // that those report
 };
-BOOST_DESCRIBE_STRUCT(Kubelets, (), (by_version, not_ready))
+BOOST_DESCRIBE_STRUCT(Kubelets, (), (by_version, not_ready, problems))
 
 struct Webhook {
     std::string name;
@@ -124,6 +126,9 @@ struct EndpointUse {
 BOOST_DESCRIBE_STRUCT(EndpointUse, (), (url, is_forbidden, unused))
 
 struct Facts {
+    std::vector<std::string> worker_problems;  // of this host, unless its Node reports them
+    bool is_only_worker = false;               // then nothing else is known
+
     // Each of these four makes the rest meaningless.
     std::string host_error;    // why this host is no control-plane node
     bool on_etcd = false;      // it is in a migration
@@ -142,12 +147,13 @@ struct Facts {
     Fact<Kubelets> kubelets;
     Fact<TextByName> kubelet_errors;  // of a sample of the ready Nodes, through the API server
     Fact<TextByName> apiservices;     // why each unavailable one is
+    Fact<TextByName> addons;          // what is wrong with each, if a Node is ready
     Fact<Webhooks> webhooks;
     Fact<EndpointUse> endpoint;
 };
 BOOST_DESCRIBE_STRUCT(Facts, (),
                       (on_etcd, lost_address, live_cluster, kubernetes, vip, members_error, members,
                        rollout, quarantine, crashes, controllers, scheduler, kubelets,
-                       kubelet_errors, apiservices, webhooks, endpoint))
+                       kubelet_errors, apiservices, addons, webhooks, endpoint))
 
 }  // namespace tools

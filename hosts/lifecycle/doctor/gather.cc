@@ -318,6 +318,8 @@ class Gatherer {
         round->seek(&facts_.scheduler, [this] { return prober_.scheduler_canary(); });
         round->seek(&facts_.kubelets, [this] {
             auto kubelets = prober_.kubelets();
+            if (kubelets && !kubelets->ready.empty())
+                facts_.addons = prober_.addon_faults(*kubelets);
             if (kubelets) facts_.kubelet_errors = prober_.kubelet_errors(kubelets->ready);
             return kubelets;
         });

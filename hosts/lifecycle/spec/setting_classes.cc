@@ -35,6 +35,8 @@ constexpr SettingRule kSettingRules[] = {
      "locks out the clients of that CA. Replace their certificates first"},
     {"cluster-cidr", SettingClass::kStaged,
      "leaves the Nodes with pod CIDRs outside of the cluster's. Replace those Nodes first"},
+    {kPodNetworkKey, SettingClass::kStaged,
+     "cuts off the pods of coxctl's workers. Drain those first"},
     {"encryption-provider-config", SettingClass::kStaged, nullptr},
     {"service-cluster-ip-range", SettingClass::kFixed,
      "moves no Service, and new ones still get that CIDR. Create a ServiceCIDR instead",
@@ -44,7 +46,7 @@ constexpr SettingRule kSettingRules[] = {
 };
 
 std::vector<std::string> values_in_effect(Spec spec, const SettingRule& rule) {
-    spec.merge(default_settings({}));
+    spec.merge(resolve_spec(spec, {}));
     spec.try_emplace("api-audiences", spec.at("service-account-issuer"));
     spec.try_emplace(rule.key, 1, rule.fallback);
     std::vector<std::string> out;

@@ -234,6 +234,8 @@ Spec default_settings(const NodePaths& node) {
 
 Spec resolve_spec(const Spec& spec, const NodePaths& node) {
     Spec out = default_settings(node);
+    if (spec.contains(kPodNetworkKey))
+        out.insert({{"allocate-node-cidrs", {"true"}}, {"cluster-cidr", {"10.244.0.0/16"}}});
     if (node.is_adopted)
         for (const auto& [key, file] : hosts::HostFiles(node.directory).adopted_settings())
             out[key] = {file};

@@ -54,6 +54,8 @@ void copy_setting(const Spec& from, const std::string& key, Spec* to);
 // The keys that only one has, or whose values differ.
 std::vector<std::string> differing_keys(const Spec& a, const Spec& b);
 
+// If it is set, coxctl can add workers, and Nodes get pod CIDRs by default.
+inline constexpr const char* kPodNetworkKey = "pod-network";
 inline constexpr const char* kReleaseKey = "emulated-version";
 // The Kubernetes version. InvalidArgument names kReleaseKey.
 base::Result<api::Release> release_of(const Spec& spec);

@@ -1,20 +1,18 @@
 #!/usr/bin/env python3
-"""Kubernetes' own conformance tests, unchanged, on masters of ours with real nodes. Their images are made here: of upstream's agnhost, and of this machine's programs."""
+"""Kubernetes' own conformance tests, unchanged, on three hosts that coxctl has made members and workers. Their images are made here: of upstream's agnhost, and of this machine's programs."""
 import argparse
 import subprocess
 import sys
 
-from real_cluster import NODE_PROGRAMS, WAIT, RealCluster, coredns
-import provisioner
-from harness import KUBECTL, kubectl_env, run
+from node_host import PACKAGE, STATE, start_cluster
+from harness import KUBECTL, eventually, kubectl_env, run
 from hosts import isolate
-from images import Archive, layer, with_libraries
+from images import Archive, busybox, layer, with_libraries
 from upstream import program, source
 
 # By a part of their names.
-NEED_NEW_KUBELET = r"MinimumKubeletVersion:1\.3[5-9]|FeatureGate:ClusterTrustBundleProjection"
 LEFT_OUT = {
-    "ImageVolume should succeed": "it needs containerd 2.1 and a registry",
+    "ImageVolume should succeed": "it needs a registry",
     "to establish an mTLS connection": "its pods always pull their image, which needs a registry",
     "should not write to root filesystem": "it compares the words of a shell that is bash here",
 }
@@ -28,7 +26,6 @@ EXTENDED_LEFT_OUT = {
     r"PersistentVolumes NFS": "it needs an NFS server image and the kernel's nfsd",
     r"Deploy clustered applications": "it needs the images of real databases",
     r"LocalVolumeType: block|loopback local block": "it would attach the machine's loop devices",
-    r"FeatureGate:ContainerRestartRules": "the feature is off in the 1.34 kubelet",
     r"\[Flaky\]": "upstream marks it as flaky",
 }
 
@@ -40,7 +37,7 @@ def images(base):
     bash = {**with_libraries("/usr/bin/bash"), "/bin/bash": "/usr/bin/bash", "/bin/sh": "/usr/bin/bash"}
     shell = layer(bash)
     tools = layer({**bash, **with_libraries("curl", "dig", "getent", "nc"), **keys,
-                   "/agnhost": program("agnhost"), "/agnhost-2": "agnhost", "/uploads": None, "/coredns": coredns()})
+                   "/agnhost": program("agnhost"), "/agnhost-2": "agnhost", "/uploads": None, "/coredns": PACKAGE / "bin/coredns"})
     pages = layer({"/" + f.name: f for f in (folder / "nautilus/html").iterdir()})
     known = {
         "agnhost": ([tools], {"Entrypoint": ["/agnhost"], "Cmd": ["pause"]}),
@@ -50,7 +47,6 @@ def images(base):
         "nautilus": ([tools, pages], {"Entrypoint": ["/agnhost"], "Cmd": ["test-webserver"]}),
         "nginx": ([tools], {"Cmd": ["/agnhost", "test-webserver"]}),
         "nonewprivs": ([layer({"/usr/local/bin/nnp": program("nonewprivs")}, mode=0o4755)], {"Cmd": ["nnp"]}),
-        "pause": ([], {"Entrypoint": WAIT, "User": "65535:65535"}),
         "sample-apiserver": ([layer({"/sample-apiserver": program("sample-apiserver")})], {"Entrypoint": ["/sample-apiserver"]}),
     }
     out = Archive()
@@ -63,7 +59,6 @@ def images(base):
 def main():
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--extended", action="store_true", help="run the non-conformance specs of the control plane's SIGs instead")
-    parser.add_argument("--new-kubelet", action="store_true", help="build the tested release's kubelet, and also run the specs that 1.34's cannot")
     parser.add_argument("--focus", help="a regular expression for their names")
     parser.add_argument("--labels", help="as Ginkgo's --label-filter")
     parser.add_argument("--at-once", type=int, default=10, help="each takes about 800 MB")
@@ -71,26 +66,19 @@ def main():
     args = parser.parse_args()
     labels, focus = (EXTENDED_LABELS, EXTENDED_FOCUS) if args.extended else ("Conformance", ".")
     left_out = [*LEFT_OUT, *(EXTENDED_LEFT_OUT if args.extended else ())]
-    left_out += [] if args.new_kubelet else [NEED_NEW_KUBELET]
-    kubelet = program("kubelet") if args.new_kubelet else NODE_PROGRAMS / "kubelet"
     for name in ("e2e.test", "ginkgo", "agnhost", "nonewprivs", "sample-apiserver"):
         program(name)
-    coredns()
     isolate()
-    cluster = RealCluster(workers=3 if args.extended else 2, kubelet=kubelet)
-    cluster.join()
-    if args.extended:
-        # Before kube-proxy starts: that of 1.34 loses its nftables service map when its node's zone changes.
-        for node in cluster.workers:
-            cluster.kubectl("label", "node", node.name, f"topology.kubernetes.io/zone=zone-{node.name}")
-    cluster.add_proxy_and_dns()
-    cluster.load(images(cluster.base))
-    if args.extended:
-        provisioner.start(cluster)
+    nodes, archive = start_cluster(members=3), images(layer(busybox()))
+    for node in nodes:
+        node.add_images("e2e", archive)
+        eventually("the images are imported", lambda: node.sh(f"grep e2e.tar {STATE}/containerd/imported"), 300, 1)
+        if args.extended:
+            node.kubectl("label", "node", node.name, f"topology.kubernetes.io/zone=zone-{node.name}")
     sys.exit(subprocess.run([program("ginkgo"), f"--procs={args.at_once}", "--no-color", "--silence-skips", "--timeout=3h", f"--label-filter={args.labels or labels}",
                              f"--focus={args.focus or focus}", *([f"--json-report={args.report}"] if args.report else []),
                              *(f"--skip={words}" for words in left_out), program("e2e.test"), "--", f"--kubectl-path={KUBECTL}", "--dump-logs-on-failure=false"],
-                            env={"PATH": "/usr/bin", **kubectl_env(str(cluster.kubeconfig))}).returncode)
+                            env={"PATH": "/usr/bin", **kubectl_env(str(nodes[0].kubeconfig))}).returncode)
 
 
 if __name__ == "__main__":

@@ -1,29 +1,20 @@
 """A whole cluster on hosts made of namespaces (test/chaos): three masters behind two load balancers, and nodes with containerd and upstream's kubelet, kube-proxy
-and CoreDNS, set up as docs/nodes.md says. It has no way out of this machine, and changes none of its settings."""
-import atexit
-import contextlib
+and CoreDNS, joined by kubeadm. It has no way out of this machine, and changes none of its settings."""
 import json
 import os
-import pathlib
 import subprocess
-import sys
-import time
 
-TESTS = pathlib.Path(__file__).resolve().parents[2]
-sys.path[:0] = [str(TESTS / folder) for folder in ("integration", "chaos", "conformance", "conformance/operators")]
-from cluster import FLOATING, Cluster  # noqa: E402
-from harness import SOURCE, eventually, kubectl, run  # noqa: E402
-from hosts import DISKS, Host  # noqa: E402
-from images import Archive, busybox, layer, with_libraries  # noqa: E402
-from programs import QUICKLY, go, module  # noqa: E402
+from node_host import BUSYBOX, WAIT, NodeHost
+from cluster import Cluster
+from harness import SOURCE, eventually, kubectl
+from hosts import DISKS, Host
+from images import Archive, busybox, layer, with_libraries
+from programs import QUICKLY, go, module
 
 NODE_PROGRAMS = SOURCE / ".cache/kubernetes/bin"
 COREDNS = "github.com/coredns/coredns"
 PODS = "10.244.0.0/16"
-BUSYBOX, PAUSE = "example.test/busybox:1", "example.test/pause:1"
-WAIT = ["/bin/sh", "-c", "trap exit TERM INT; while :; do sleep 10000 & wait; done"]
-# A kubelet sets these for the whole machine. It is shown files that say what it wants.
-KERNEL = {"vm/overcommit_memory": 1, "vm/panic_on_oom": 0, "kernel/panic": 10, "kernel/panic_on_oops": 1, "kernel/keys/root_maxkeys": 1000000, "kernel/keys/root_maxbytes": 25000000}
+PAUSE = "example.test/pause:1"
 CONTAINERD = f"""version = 2
 [plugins."io.containerd.grpc.v1.cri"]
 sandbox_image = "{PAUSE}"
@@ -59,67 +50,24 @@ def addon_images(proxy, dns):
     return images
 
 
-def own_control_groups():
-    """(where it is mounted, type, options, the folder of this process) of each hierarchy."""
-    own = dict(line.split(":", 2)[1:] for line in pathlib.Path("/proc/self/cgroup").read_text().splitlines())
-    for line in pathlib.Path("/proc/mounts").read_text().splitlines():
-        _, where, kind, options, *_ = line.split()
-        if kind.startswith("cgroup"):
-            names = next((n for n in own if n.split(",")[0] in options.split(",")), "")
-            yield where, kind, names or "rw", pathlib.Path(where + own[names])
+class Node(NodeHost):
+    """As an operator prepares it for kubeadm."""
 
-
-class Node(Host):
-    def __init__(self, name, number, kubelet=NODE_PROGRAMS / "kubelet"):
-        super().__init__(name, number, disk_mb=4096)
-        self.groups = []
-        atexit.register(self.remove)
-        script = [self.own_files(), *(f"echo {value} >/run/{i} && mount --bind /run/{i} /proc/sys/{key}" for i, (key, value) in enumerate(KERNEL.items())),
-                  "mount --bind /dev/null /dev/kmsg", "mount --make-rshared /", "echo 1 >/proc/sys/net/ipv4/ip_forward"]
-        self.run("sh", "-ec", "\n".join(script))
+    def __init__(self, name, number):
+        super().__init__(name, number)
+        self.sh(f"echo {self.address} {name} >>/etc/hosts; mkdir -p /lib/modules /etc/kubernetes/manifests; echo 1 >/proc/sys/net/ipv4/ip_forward")
         self.write("/etc/containerd/config.toml", CONTAINERD)
-        self.in_own_control_groups(f"containerd >{self.disk}/containerd.log 2>&1 &\n{KUBELET.format(kubelet=kubelet)}")
-        eventually("containerd answers", lambda: self.run("ctr", "version"))
-
-    def own_files(self):
-        """Commands by which what a node writes goes to its disk."""
-        return (f"cd {self.disk} && mkdir etc work && mount -t overlay -o lowerdir=/etc,upperdir=etc,workdir=work etc /etc && rm -f /etc/resolv.conf\n"
-                f"echo nameserver {FLOATING} >/etc/resolv.conf && echo {self.address} {self.name} >>/etc/hosts\n"
-                "for d in var/lib var/log opt usr/libexec; do mkdir -p $d && mount --bind $d /$d; done\n"
-                "mkdir lib lib-work && mount -t overlay -o lowerdir=/usr/lib,upperdir=lib,workdir=lib-work lib /usr/lib && mkdir -p /lib/modules /etc/kubernetes/manifests")
-
-    def in_own_control_groups(self, script):
-        """Starts it in groups below those of this process, which it takes for the machine's."""
-        enter, show = [], []
-        for where, kind, options, parent in own_control_groups():
-            group = parent / f"coxswain-{self.name}-{time.time_ns()}"
-            group.mkdir()
-            self.groups.append(group)
-            for name in ("cpuset.cpus", "cpuset.mems") if options == "cpuset" else ():
-                (group / name).write_text((parent / name).read_text())
-            enter.append(f"echo $$ >{group}/cgroup.procs")
-            show.append(f"umount {where} && mount -t {kind} -o {options} cgroup {where}")
+        script = f"containerd >{self.disk}/containerd.log 2>&1 &\n{KUBELET.format(kubelet=NODE_PROGRAMS / 'kubelet')}"
         with open(self.disk / "kubelet.log", "w") as log:
-            self.start("sh", "-ec", "\n".join([*enter, 'exec unshare --cgroup sh -ec "$0"']), "\n".join([*show, "set +e", script]), stdout=log, stderr=subprocess.STDOUT)
-
-    def write(self, path, text):
-        self.run("sh", "-c", 'mkdir -p "${0%/*}" && cat >"$0"', path, stdin=text)
-
-    def remove(self):
-        def are_gone():
-            for folder in (f for group in self.groups for f, _, _ in os.walk(group, topdown=False)):
-                with contextlib.suppress(OSError):
-                    os.rmdir(folder)
-            return not any(group.exists() for group in self.groups)
-        self.power_off()
-        eventually("its control groups are gone", are_gone)
+            self.start("sh", "-c", script, stdout=log, stderr=subprocess.STDOUT)
+        eventually("containerd answers", lambda: self.run("ctr", "version"))
 
 
 class RealCluster(Cluster):
-    def __init__(self, workers=2, kubelet=NODE_PROGRAMS / "kubelet"):
+    def __init__(self, workers=2):
         super().__init__(nodes=0, settings=("allocate-node-cidrs: true", f"cluster-cidr: {PODS}"), haproxy=("--patience", "5s"))
         os.environ["PATH"] += f":{NODE_PROGRAMS}"
-        self.workers = [Node(f"n{i}", 50 + i, kubelet) for i in range(1, workers + 1)]
+        self.workers = [Node(f"n{i}", 50 + i) for i in range(1, workers + 1)]
         self.base = layer(busybox())
         images = Archive()
         images.add(BUSYBOX, [self.base], Cmd=WAIT)

@@ -1,115 +1,148 @@
 #!/usr/bin/env python3
-"""Executes docs/tutorial.md on hosts made of namespaces, without systemd. The images are made of local programs."""
+"""Executes docs/tutorial.md on a stock Debian 13 guest under QEMU, and reboots it. The guest has no way out, so the
+page's two images are made of BusyBox, and put into the folder for archives."""
 
-import base64
-import json
+import argparse
 import os
+import pathlib
 import re
+import shlex
 import shutil
+import socket
+import subprocess
 
-from real_cluster import NODE_PROGRAMS, PAUSE, WAIT, Node, addon_images, coredns
+from node_host import DISKS, STATE
 
 # isort: split
-from cluster import PROGRAMS
-from harness import COXCTL, COXSWAIN, KUBECTL, SOURCE, contains, equal, eventually, main, run
-from hosts import DISKS, NETWORK, Host, isolate
-from images import Archive, busybox, layer, with_libraries
+from harness import BUILD, SOURCE, Failure, contains, equal, eventually, main, run
+from hosts import isolate
+from images import Archive, busybox, layer
 
-REGISTRY = "example.test"
-PAGE = (SOURCE / "docs/tutorial.md").read_text().replace("10.0.0.", NETWORK + ".").replace("REGISTRY", REGISTRY)
-STEPS = re.findall(r"^# ((?:cp\d ?)+|worker)\n(.*?)(?=^# |^```)", PAGE, re.M | re.S)
-
-
-def kubectl(*args: str, stdin: str = "") -> str:
-    return cp1.run("kubectl", "--kubeconfig=/etc/coxswain/admin.kubeconfig", *args, stdin=stdin, timeout=200)
+DEBIAN = SOURCE / ".cache/debian-13"
+BLOCKS = re.findall(r"^```sh\n(.*?)^```", (SOURCE / "docs/tutorial.md").read_text(), re.M | re.S)
+LONG_S = 1800
 
 
-def image_of(workload: str) -> str:
-    return kubectl("get", "-n=kube-system", workload, "-o=jsonpath={..image}")
+def install_debian() -> None:
+    """The base system, as Debian's installer leaves it without any task."""
+    if DEBIAN.exists():
+        return
+    part = DEBIAN.with_suffix(".part")
+    shutil.rmtree(part, ignore_errors=True)
+    packages = "--include=linux-image-cloud-amd64,apparmor,dbus,ca-certificates,zstd"
+    run("unshare", "--mount", "mmdebstrap", "--variant=important", packages, "trixie", part, timeout=LONG_S)
+    (part / "etc/hostname").write_text("guest\n")
+    (part / "etc/resolv.conf").write_text("")
+    (part / "etc/network/interfaces.d/eth0").write_text("auto eth0\niface eth0 inet dhcp\n")
+    part.rename(DEBIAN)
 
 
-def load(images: Archive) -> None:
-    images.write(DISKS / "images.tar")
-    worker.run("ctr", "-n", "k8s.io", "images", "import", DISKS / "images.tar", timeout=300)
-
-
-def prepare_worker() -> None:
-    images, base = addon_images(image_of("daemonset/kube-proxy"), image_of("deployment/coredns")), layer(busybox())
-    images.add(PAUSE, [base], Entrypoint=WAIT)
+def make_disk(packages: list[pathlib.Path]) -> None:
+    own, root = DISKS / "own", DISKS / "root"
+    for directory in own / "root", own / STATE[1:] / "images", root:
+        directory.mkdir(parents=True)
+    for package in packages:
+        shutil.copy(package, own / "root")
+    images, base = Archive(), layer(busybox())
     images.add("busybox:stable", [base])
-    images.add("nginx:stable", [base, layer({"/index.html": b"Welcome"})], Cmd=["httpd", "-f"])
-    load(images)
-    # The size of the conntrack table is the whole machine's, and the image has no iptables.
-    config = kubectl("get", "-n=kube-system", "configmap/kube-proxy", r"-o=jsonpath={.data.config\.conf}")
-    patch = {"data": {"config.conf": config + "mode: nftables\nconntrack: {maxPerCore: 0}\n"}}
-    kubectl("patch", "-n=kube-system", "configmap/kube-proxy", "-p", json.dumps(patch))
+    images.add("nginx:stable", [base, layer({"/index.html": b"Welcome\n"})], Cmd=["httpd", "-f"])
+    images.write(own / STATE[1:] / "images/tutorial.tar")
+    run("mount", "-t", "overlay", "-o", f"lowerdir={own}:{DEBIAN}", "root", root)
+    run("mke2fs", "-q", "-t", "ext4", "-d", root, DISKS / "disk", "6G", timeout=LONG_S)
 
 
-def ten_commands_serve_traffic() -> None:
-    equal(len(STEPS), 10)
-    outputs: list[str] = []
-    for names, written in STEPS:
-        command = written
-        if "TOKEN" in written:
-            command = re.search(re.sub("TOKEN|HASH", r"\\S+", written.strip()), outputs[-1])[0]
-        if command.startswith("kubeadm"):
-            prepare_worker()
-            command += " --ignore-preflight-errors=SystemVerification"
-        print("#", names, written.splitlines()[0], flush=True)
-        outputs += [Host.all[name].run("bash", "-ec", command, timeout=200) for name in names.split()]
-    contains(outputs[-2], "Welcome")
-    equal(outputs[-1], "The cluster is healthy.\n")
+class Guest:
+    """With a root shell on its second serial port."""
+
+    def boot(self) -> None:
+        self.port, theirs = socket.socketpair()
+        self.port.settimeout(LONG_S)
+        # Under emulation, its clock counts instructions, so that nothing times out.
+        speed = "-enable-kvm -cpu host" if os.access("/dev/kvm", os.W_OK) else "-icount shift=0,sleep=off"
+        command = f"""qemu-system-x86_64 {speed} -m 2G -display none -no-reboot -nic user,model=virtio,ipv6=off
+            -drive file={DISKS}/disk,format=raw,if=virtio -device virtio-rng -serial file:{BUILD}/guest.log
+            -chardev socket,id=shell,fd={theirs.fileno()} -serial chardev:shell
+            -kernel {DEBIAN}/vmlinuz -initrd {DEBIAN}/initrd.img
+            -append 'root=/dev/vda rw console=ttyS0 net.ifnames=0 systemd.debug_shell=ttyS1'"""
+        with theirs:
+            self.qemu = subprocess.Popen(shlex.split(command), pass_fds=[theirs.fileno()], stdin=subprocess.DEVNULL)
+        self.read_until("# ")
+        self.run("stty -F /dev/ttyS1 -echo; PS1= PS2=; export HOME=/root; cd; systemctl is-system-running --wait")
+
+    def read_until(self, pattern: str) -> re.Match[str]:
+        text = ""
+        while not (found := re.search(pattern, text, re.S)):
+            if not (more := self.port.recv(65536)):
+                raise Failure(f"the guest has stopped: {text}")
+            text += more.decode(errors="replace").replace("\r", "")
+        return found
+
+    def run(self, command: str) -> str:
+        self.port.sendall(
+            f'{{ {command}\n}} </dev/null >/run/out 2>&1; c=$?; cat /run/out; echo "@exit $c@"\n'.encode()
+        )
+        output, code = self.read_until(r"^(.*)@exit (\d+)@").groups()
+        print(*(f"# {line}" for line in [f"$ {command}", *output.splitlines()]), sep="\n", flush=True)
+        equal(code, "0", command)
+        return output
+
+    def run_block(self, block: str) -> str:
+        return "".join(self.run(line) for line in block.replace("\\\n", "").splitlines())
+
+    def await_traffic(self) -> None:
+        self.run(BLOCKS[0].splitlines()[-1])
+        get = "sleep 10; kubectl exec deployment/web -- timeout 5 wget -qO- web"
+        eventually("the Service responds", lambda: "Welcome" in self.run(get), LONG_S / 3)
 
 
-def the_route_reaches_a_webhook_in_a_pod() -> None:
-    pem = DISKS / "hook.pem"
-    names = ("-subj", "/CN=hook", "-addext", "subjectAltName=DNS:hook.default.svc")
-    certificate = run("openssl", "req", "-x509", "-newkey", "rsa:2048", "-nodes", "-keyout", pem, *names)
-    files = {**with_libraries("openssl"), "/server.pem": (pem.read_text() + certificate).encode()}
-    images = Archive()
-    images.add("hook:1", [layer(files)], Cmd=["openssl", "s_server", "-www", "-accept", "443"])
-    load(images)
-    kubectl("run", "hook", "--image=hook:1", "--port=443", "--expose")
-    client = {
-        "service": {"namespace": "default", "name": "hook"},
-        "caBundle": base64.b64encode(certificate.encode()).decode(),
-    }
-    hook = {"name": "a.example.com", "clientConfig": client, "sideEffects": "None", "admissionReviewVersions": ["v1"]}
-    kind = {"apiVersion": "admissionregistration.k8s.io/v1", "kind": "ValidatingWebhookConfiguration"}
-    kubectl("create", "-f-", stdin=json.dumps({**kind, "metadata": {"name": "hook"}, "webhooks": [hook]}))
-    eventually("all nodes reach it", lambda: cp1.run("coxctl", "doctor"), 60, 1)
-    contains(kubectl("get", "--raw=/api/v1/namespaces/default/services/https:hook:443/proxy/"), "s_server")
-    Host.all["cp3"].run("ip", "route", "del", "10.244.0.0/24")
-    output = cp1.run("coxctl", "doctor", check=False)[1]
-    equal(bool(re.search("a.example.com is unreachable: [^;]* on cp3", output)), True, output)
+def three_commands_make_a_ready_node() -> None:
+    equal(len(BLOCKS[0].splitlines()), 3)
+    equal("warning:" in guest.run_block(BLOCKS[0]), False)
+    contains(guest.run("kubectl get nodes -o wide; stat -fc %T /sys/fs/cgroup"), " Ready ")
 
 
-def addons_upgrade_and_return_from_a_bad_image() -> None:
-    contains(cp1.run("coxctl", "addons", "install", "--image-repository=other.test", errors=True), "already installed")
-    for workload in "daemonset/kube-proxy", "deployment/coredns":
-        image, upgrade = image_of(workload), ("coxctl", "addons", "upgrade", workload.split("/")[1])
-        old = image.split(":")[0] + ":v1.9.0"
-        worker.run("ctr", "-n", "k8s.io", "images", "tag", image, old)
-        cp1.run(*upgrade, "--image", old)
-        cp1.run(*upgrade, "--dry-run")
-        contains(cp1.run(*upgrade, "--image=hook:1", "--timeout=15s", check=False)[1], f"returned to {old}")
-        equal(image_of(workload), old)
-        cp1.run(*upgrade)
-        equal(image_of(workload), image)
-    eventually(
-        "traffic flows", lambda: "Welcome" in kubectl("exec", "web", "--", "timeout", "3", "wget", "-qO-", "web")
-    )
+def the_workload_runs() -> None:
+    output = guest.run_block(BLOCKS[1])
+    contains(output, "Welcome")
+    contains(output, "The cluster is healthy")
 
 
-coredns()
+def pods_outlive_the_service() -> None:
+    before = guest.run("pgrep -x httpd")
+    guest.run("systemctl restart coxswain-worker")
+    guest.await_traffic()
+    equal(guest.run("pgrep -x httpd"), before)
+
+
+def all_returns_after_a_reboot() -> None:
+    guest.port.sendall(b"reboot; exit\n")
+    guest.qemu.wait(LONG_S)
+    guest.boot()
+    guest.await_traffic()
+    eventually("it is healthy", lambda: guest.run("sleep 5; coxctl doctor"), LONG_S / 6)
+
+
+def leave_removes_it() -> None:
+    guest.run_block(BLOCKS[-1])
+    left = guest.run("ps -eo comm=; nft list tables; ip -br a; ls /etc /etc/systemd/system /run; findmnt -lo target")
+    equal(re.findall(r"\S*(?:kube|coxswain|containerd|httpd|veth|flannel|cni_)\S*", left), [])
+
+
+parser = argparse.ArgumentParser(description=__doc__)
+parser.add_argument("directory", type=pathlib.Path, help="with the packages coxswain and coxswain-node")
+found_packages = sorted(parser.parse_args().directory.glob("coxswain*.deb"))
+equal(len(found_packages), 2, "packages")
+install_debian()
 isolate()
-PROGRAMS.mkdir()
-for program in COXCTL, COXSWAIN, KUBECTL:
-    shutil.copy(program, PROGRAMS)
-os.environ.update(PATH=f"{PROGRAMS}:{NODE_PROGRAMS}:{os.environ['PATH']}", KUBECACHEDIR=str(DISKS / "cache"))
-for i in 1, 2, 3:
-    host = Host(f"cp{i}", 10 + i, disk_mb=1024)
-    overlay = "mount -t overlay -o lowerdir=/etc,upperdir=etc,workdir=work etc /etc; mount --bind lib /var/lib"
-    host.run("sh", "-ec", f"cd {host.disk}; mkdir -p etc work lib/haproxy; {overlay}")
-cp1, worker = Host.all["cp1"], Node("worker", 21)
-main([ten_commands_serve_traffic, the_route_reaches_a_webhook_in_a_pod, addons_upgrade_and_return_from_a_bad_image])
+make_disk(found_packages)
+guest = Guest()
+guest.boot()
+main(
+    [
+        three_commands_make_a_ready_node,
+        the_workload_runs,
+        pods_outlive_the_service,
+        all_returns_after_a_reboot,
+        leave_removes_it,
+    ]
+)

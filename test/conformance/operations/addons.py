@@ -9,7 +9,7 @@ import subprocess
 import sys
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "integration"))
-from harness import COXSWAIN, contains, equal, main
+from harness import COXSWAIN, SOURCE, contains, equal, main
 from host_cluster import API_PORT, ROOT, Node, start
 
 node = Node("cp", 11)
@@ -36,7 +36,8 @@ def a_dry_run_and_wrong_flags_create_nothing() -> None:
 
 
 def the_add_ons_get_the_clusters_addresses_and_their_permissions() -> None:
-    node.coxctl(*INSTALL)
+    node.coxctl("addons", "install")
+    equal(images()[0], "registry.k8s.io/kube-proxy:v" + (SOURCE / "api/facts/releases.tsv").read_text().split()[-1])
     command = [COXSWAIN, "hollow-nodes", "--count=2", f"--server=https://{node.address}:{API_PORT}"]
     for name, field in ("ca", "certificate-authority"), ("cert", "client-certificate"), ("key", "client-key"):
         (ROOT / name).write_bytes(
@@ -69,7 +70,7 @@ def a_second_install_only_replaces_what_is_missing() -> None:
 
 def an_upgrade_raises_a_version_but_never_lowers_it() -> None:
     proxy, _ = images()
-    node.coxctl("addons", "upgrade", "kube-proxy", "--image=registry.example/kube-proxy:v1.30.0")
+    node.coxctl("addons", "upgrade", "kube-proxy", "--image=registry.k8s.io/kube-proxy:v1.30.0")
     node.coxctl("addons", "upgrade", "coredns", "--image=mirror.example/dns:v9.0.0")
     node.coxctl("addons", "upgrade")
     equal(images(), [proxy, "mirror.example/dns:v9.0.0"])

@@ -1,0 +1,23 @@
+#pragma once
+// The names by which Coxswain's own workers and the control plane communicate through Nodes.
+
+#include <string_view>
+
+namespace api {
+
+// The label of each such Node.
+inline constexpr const char* kWorkerLabel = "coxswain-worker";
+// An annotation with what does not work on the host, one problem in each line.
+inline constexpr const char* kWorkerProblems = "coxswain-problems";
+
+inline constexpr const char* kLocalProvisioner = "coxswain/local";
+// On the worker. It has a directory for each PV.
+inline constexpr const char* kLocalVolumes = "/var/lib/coxswain-worker/volumes";
+// A node may not list PVs, so its Node has this annotation, followed by the name, for each of its
+// local ones. The controller writes the first two values, and the worker the third.
+inline constexpr std::string_view kVolumeAnnotation = "volumes.coxswain/";
+inline constexpr const char* kKeepVolume = "keep";
+inline constexpr const char* kDeleteVolume = "delete";
+inline constexpr const char* kVolumeDeleted = "deleted";
+
+}  // namespace api

@@ -1,0 +1,15 @@
+#pragma once
+// Deleting directories in which volumes may be mounted. Blocking; any thread.
+
+#include <filesystem>
+
+#include "base/result.h"
+
+namespace tools {
+
+// Like rm -rf, but it enters no mount point, not even a bind mount of the same file system or
+// `path` itself, and follows no symbolic link below the parent of `path`. It deletes what it can,
+// and returns the first error. A missing `path` is no error.
+base::Status remove_tree(const std::filesystem::path& path);
+
+}  // namespace tools

@@ -1,0 +1,131 @@
+// What test/integration/worker_node_test.py cannot arrange on one machine.
+
+#include <gtest/gtest.h>
+
+#include <boost/json.hpp>
+
+#include "base/file.h"
+#include "hosts/lifecycle/temporary_directory.h"
+#include "hosts/lifecycle/worker/pod_tunnel.h"
+#include "hosts/lifecycle/worker/service.h"
+#include "hosts/serving_certificate.h"
+
+namespace tools {
+namespace {
+
+WorkerView fit_worker() {
+    WorkerView out{.cluster = profile_of(resolve_spec({{kPodNetworkKey, {kFlannel}}}, {})).value()};
+    for (const std::string name :
+         {"kubelet", "kube-proxy", "nft", "ip", "containerd", "containerd-shim-runc-v2", "ctr",
+          "runc", "coredns", "ptp", "loopback", "host-local", "portmap", "flanneld"})
+        out.host.programs[name] = "/bin/" + name;
+    out.host.kubelet_version = "v1.34.3";
+    return out;
+}
+
+void expect_part(const std::string& text, const char* part) {
+    EXPECT_NE(text.find(part), text.npos) << text << " lacks " << part;
+}
+
+std::string verdict_on(const WorkerView& view, const HostObstacles& found) {
+    const auto [errors, warnings] = judge_host(view.config, view.cluster, view.host, found);
+    EXPECT_LE(errors.size() + warnings.size(), 1U);
+    return !errors.empty()    ? "error: " + errors[0]
+           : warnings.empty() ? ""
+                              : "warning: " + warnings[0];
+}
+
+TEST(Worker, EachObstacleHasOneFinding) {
+    WorkerView view = fit_worker();
+    EXPECT_EQ(verdict_on(view, {.routes = {"10.0.0.0/24"}}), "");
+    expect_part(verdict_on(view, {.routes = {"10.100.0.0/24"}}), "service-cluster-ip-range");
+    expect_part(verdict_on(view, {.missing_cgroups = {"memory"}}), "error: The memory cgroup");
+    expect_part(verdict_on(view, {.missing_modules = {{"vxlan", ""}}}), "modprobe vxlan");
+    expect_part(verdict_on(view, {.used_ports = {10250}}), "error: Port 10250");
+    expect_part(verdict_on(view, {.has_legacy_iptables = true}), "warning: The rules of iptables");
+    expect_part(verdict_on(view, {.has_other_kubelet = true}), "error: Another kubelet");
+    view.host.programs.erase("runc");
+    expect_part(verdict_on(view, {}), "error: No executable found for runc");
+    view.config.runtime_socket = "/run/crio/crio.sock";
+    EXPECT_EQ(verdict_on(view, {}), "");
+    for (const char* version : {"v1.33.9", "v1.38.0", "it does not run"}) {
+        view.host.kubelet_version = version;
+        expect_part(verdict_on(view, {}), "from 1.34 to 1.37");
+    }
+}
+
+TEST(Worker, TheProgramsAdaptToTheHost) {
+    WorkerView view = fit_worker();
+    view.host.uses_systemd_cgroups = view.host.lacks_apparmor_parser = true;
+    view.host.has_overlayfs = false;
+    for (const char* part : {"SystemdCgroup = true", "disable_apparmor = true", "\"native\""})
+        expect_part(plan_containerd(view).config, part);
+    expect_part(plan_kubelet(view).config, "cgroupDriver: systemd");
+}
+
+TEST(Worker, DnsHasNoLoop) {
+    WorkerView view = fit_worker();
+    view.resolv_conf = "search lan\nnameserver 127.0.0.1\n";
+    EXPECT_EQ(pod_resolv_conf(view), "search lan\nnameserver 10.96.0.10\n");
+    view.resolv_conf += "nameserver 10.96.0.10\nnameserver }\n";
+    expect_part(plan_coredns(view).config, "forward . 127.0.0.1\n");
+    view.cluster.pod_cidr += "; flush ruleset";
+    EXPECT_FALSE(view.cluster.check());
+}
+
+TEST(Worker, AServingCertificateHasOnlyVerifiedNames) {
+    const auto names = [](const std::string& user, const std::string& source, const char* address,
+                          bool is_verified = true) {
+        const net::PeerIdentity client{.common_name = user,
+                                       .organizations = {"system:nodes"},
+                                       .verified = is_verified,
+                                       .not_after = 100};
+        const auto spec = hosts::serving_spec({.names = {"10.0.0.9", "*.api.test"}},
+                                              {client, source + ":1", address}, {});
+        std::string out = spec ? "" : "denied";
+        if (!spec) return out;
+        EXPECT_FALSE(spec->client);
+        for (const auto& list : {spec->dns_names, spec->ip_addresses})
+            for (const std::string& name : list)
+                out += name + " ";
+        return out;
+    };
+    EXPECT_EQ(names("system:node:a", "10.0.0.2", "10.0.0.2"), "a 10.0.0.2 ");
+    EXPECT_EQ(names("system:node:a", "10.0.0.2", "10.0.0.3"), "a ");
+    EXPECT_EQ(names("system:node:a", "10.0.0.9", "10.0.0.9"), "a ");
+    for (const std::string name : {"Kubernetes", "b.c.svc", "x.api.test", "*.default", "10.96.0.1"})
+        EXPECT_EQ(names("system:node:" + name, "127.0.0.2", "127.0.0.2"), "");
+    EXPECT_EQ(names("alice", "10.0.0.2", "10.0.0.2"), "denied");
+    EXPECT_EQ(names("system:node:a", "10.0.0.2", "10.0.0.2", false), "denied");
+}
+
+TEST(Worker, DeletingAVolumeStaysInsideIt) {
+    const auto root = make_temporary_directory(::testing::TempDir()).value();
+    ASSERT_TRUE(base::make_directories(*root + "/pvc-a/b"));
+    ASSERT_TRUE(base::make_directories(*root + "/other/kept"));
+    std::filesystem::create_symlink(*root + "/other", *root + "/pvc-a/b/link");
+    const auto node = boost::json::parse(R"({"metadata": {"annotations": {
+        "volumes.coxswain/pvc-a/../other": "delete", "volumes.coxswain/other": "delete",
+        "volumes.coxswain/pvc-a": "delete", "volumes.coxswain/pvc-b": "keep"}}})");
+    boost::json::object responses;
+    EXPECT_TRUE(serve_volumes(node, *root, &responses));
+    EXPECT_EQ(boost::json::serialize(responses), R"({"volumes.coxswain/pvc-a":"deleted"})");
+    EXPECT_EQ(entries_of(*root).at(1).filename(), "pvc-b");
+    EXPECT_EQ(entries_of(*root + "/other").size(), 1U);
+}
+
+TEST(Worker, PortForwardFramesMayBeSplitAnywhere) {
+    using namespace std::string_literals;
+    const std::string payload(255, 'x');
+    PortForwardCodec codec;
+    std::string read;
+    for (const char byte : "\x82\3\0PP\x82\3\1PP\x82\x7e\1\0\0"s + payload)
+        read += codec.read({&byte, 1});
+    EXPECT_EQ(read, payload);
+    EXPECT_FALSE(codec.has_ended());
+    EXPECT_EQ(codec.read("\x82\2\0y\x82\3\1no\x82\2\0z"s), "y");
+    EXPECT_TRUE(codec.has_ended());
+}
+
+}  // namespace
+}  // namespace tools

@@ -1,0 +1,157 @@
+#!/usr/bin/env python3
+"""coxctl's workers, one at a time, with the node programs of Debian and conda-forge."""
+
+import http.server
+import os
+import pathlib
+import socketserver
+import sys
+import threading
+
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "conformance/nodes"))
+from harness import SOURCE, contains, equal, eventually, kubectl, main, require, run
+from node_host import DISKS, OWN, STATE, NodeHost, join_line
+
+# isort: split
+from hosts import isolate
+
+KUBERNETES, COREDNS = SOURCE / ".cache/kubernetes/bin", SOURCE / ".cache/coredns/bin"
+require("containerd", "runc", "busybox", "iptables", "/usr/lib/cni/ptp", KUBERNETES / "kubelet", COREDNS / "coredns")
+isolate()
+os.environ["PATH"] += f":{KUBERNETES}:{COREDNS}"
+first, second = (NodeHost(name, number).install(has_package=False) for name, number in (("a", 11), ("b", 12)))
+printed: list[str] = []
+
+
+class ClientAddress(http.server.BaseHTTPRequestHandler):
+    def do_GET(self) -> None:
+        self.wfile.write(b"HTTP/1.0 200 OK\r\n\r\n" + self.client_address[0].encode())
+
+
+def refused(host: NodeHost, *args: object) -> str:
+    code, output = host.coxctl(*args, check=False)
+    equal(code, 1, output)
+    return output
+
+
+def volumes() -> list[str]:
+    return first.sh(f"ls {STATE}/volumes").split()
+
+
+def an_unfit_host_is_not_changed() -> None:
+    first.write("/opt/new/kubelet", "#!/bin/sh\necho Kubernetes v1.99.0\n")
+    first.sh(f"chmod +x /opt/new/kubelet; ip route add 10.244.7.0/24 dev eth0; mount -o bind,noexec {STATE} {STATE}")
+    first.run("nft", "add table inet wall; add chain inet wall f { type filter hook forward priority 0; policy drop; }")
+    output = refused(first, "init", "--worker", "--programs=/opt/new")
+    for text in "(v1.99.0) is newer", "10.244.7.0/24 overlaps", f"{STATE} is on a read-only or noexec", "(wall f)":
+        contains(output, text)
+    contains(refused(first, "init", "--worker", "--set=cluster-cidr: fd00::/48"), "needs one IPv4 CIDR")
+    equal(first.sh("echo /etc/coxswain*; cat /proc/sys/net/ipv4/ip_forward").split(), ["/etc/coxswain*", "0"])
+    first.sh(f"ip route delete 10.244.7.0/24; mount -o remount,bind,rw,exec {STATE}; nft flush ruleset")
+
+
+def init_ends_with_a_ready_node() -> None:
+    printed.append(first.coxctl("init", "--worker", "--set=shutdown-delay-duration: 0s"))
+    equal(first.kubectl("get", "nodes", "--no-headers").split()[:3], ["a", "Ready", "control-plane"])
+    contains(first.create("networking.k8s.io/v1", "NetworkPolicy", "p", spec={}), "NetworkPolicy is not enforced")
+
+
+def snapshot_list_shows_local_files() -> None:
+    first.sh("mkdir -p /var/lib/coxswain/snapshots")
+    first.coxctl("snapshot", "save", "/var/lib/coxswain/snapshots/own.db")
+    contains(first.coxctl("snapshot", "list"), "/own.db")
+
+
+def pods_have_dns_services_egress_host_ports_and_volumes() -> None:
+    for name in "web", "local":
+        claim = {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Mi"}}}
+        first.create("v1", "PersistentVolumeClaim", name, spec=claim)
+        container = {"volumeMounts": [{"name": "data", "mountPath": "/tmp"}], "securityContext": {"runAsUser": 1000}}
+        container["ports"] = [{"containerPort": 8080, "hostPort": 80 if name == "web" else 8080}]
+        volume = {"name": "data", "persistentVolumeClaim": {"claimName": name}}
+        first.serve(name, container, volumes=[volume], hostNetwork=name == "local", dnsPolicy="ClusterFirstWithHostNet")
+    equal([first.fetch("web", "web"), first.fetch("local", "web")], ["web", "web"])
+    equal(first.kubectl("logs", "web"), "serving\n")
+    equal(run("curl", "-s", "--noproxy", "*", first.address), "web\n")
+    threading.Thread(target=socketserver.TCPServer((OWN, 8080), ClientAddress).serve_forever, daemon=True).start()
+    equal(first.fetch("web", OWN), first.address)
+    first.kubectl("delete", "pod/local", "pvc/local")
+    kept = first.field(".spec.volumeName", "pvc/web")
+    eventually("its PV is deleted", lambda: first.field("..metadata.name", "pv") == kept, 90, 1)
+    equal(volumes(), [kept])
+
+
+def pods_can_verify_the_kubelet() -> None:
+    (DISKS / "ca").write_text(first.kubectl("exec", "web", "--", "sh", "-c", "cat /var/run/secrets/*/*/ca.crt"))
+    curl = "curl", "-sS", "--noproxy", "*", "--cacert", DISKS / "ca"
+    equal(run(*curl, f"https://{first.address}:10250/metrics/resource").strip(), "Unauthorized")
+    contains(run(*curl, "-d{}", f"https://{first.address}:6443/coxswain/v1/serving-certificate"), "is required")
+
+
+def a_workers_token_has_only_a_nodes_permissions() -> None:
+    line = join_line(printed[0], "--worker-only")
+    with_token = f"--server=https://{line[1]}", "--token", line[3], "--certificate-authority", DISKS / "ca"
+    contains(kubectl(*with_token, "get", "secrets", check=False)[1], "forbidden")
+    contains(first.kubectl("--as=system:node:a", "--as-group=system:nodes", "get", "pods", check=False)[1], "forbidden")
+    contains(refused(second, *line[:-1]), "token")
+    contains(refused(second, *line, "--name=A"), "kubectl delete node a")
+    contains(refused(second, *join_line(printed[0], "--worker"), "--name=a"), "kubectl delete node a")
+    equal(first.coxctl("status").count("\n"), 1)
+
+
+def doctor_names_a_workers_fault() -> None:
+    first.write("/etc/coxswain-worker/coredns.d/a.conf", "no-such-plugin\n")
+    first.await_doctor("On a: coredns keeps exiting")
+    first.write("/etc/coxswain-worker/coredns.d/a.conf", "rewrite name a.test web.default.svc.cluster.local\n")
+    first.await_doctor()
+
+
+def pods_outlive_a_restart() -> None:
+    first.kubectl("exec", "web", "--", "touch", "/var/tmp/same")
+    first.coxctl("stop")
+    equal(first.run("pgrep", "-x", "kubelet", "--runstates=R,S,D", check=False)[0], 1)
+    equal(run("curl", "-s", "--noproxy", "*", first.address), "web\n")
+    first.coxctl("start")
+    equal(first.fetch("web", "web"), "web")
+    first.kubectl("exec", "web", "--", "ls", "/var/tmp/same")
+
+
+def leave_keeps_volumes_and_mounted_data() -> None:
+    contains(refused(first, "leave"), "--delete-cluster")
+    first.sh("mkdir /var/lib/precious; touch /var/lib/precious/file")
+    for path in "/var/lib/kubelet/plugins/csi", "/var/lib/kubelet/disk":
+        first.sh(f"mkdir -p {path}; mount --bind /var/lib/precious {path}")
+    contains(first.coxctl("leave", "--delete-cluster", errors=True), "/var/lib/kubelet/disk is a mount point")
+    equal(first.sh(f"cat /var/lib/precious/file {STATE}/volumes/*/index.html"), "web\n")
+    equal(first.sh(f"ls {STATE}; ls /var/lib/kubelet").split(), ["images", "volumes", "disk"])
+    left = first.sh("ip -brief address; nft list tables; ls /run /etc/cni/net.d")
+    equal([word for word in ("veth", "10.96.", "coxswain", "kube") if word in left], [], left)
+    eventually("all end", lambda: first.run("pgrep", "-r", "R,S,D", "kube|cont|core|cox|httpd", check=False)[0] == 1)
+
+
+def a_member_that_is_no_worker_reaches_webhooks() -> None:
+    output = second.coxctl("init", "--set=pod-network: flannel", "--set=shutdown-delay-duration: 0s")
+    first.coxctl(*join_line(output, "--worker-only"))
+    second.add_webhook("a")
+    second.call_webhook()
+    second.await_doctor()
+    first.await_doctor("This worker is healthy")
+    second.coxctl("stop")
+    first.coxctl("leave", "--delete-volumes")
+    equal(first.sh(f"ls {STATE}"), "images\n")
+
+
+main(
+    [
+        an_unfit_host_is_not_changed,
+        init_ends_with_a_ready_node,
+        snapshot_list_shows_local_files,
+        pods_have_dns_services_egress_host_ports_and_volumes,
+        pods_can_verify_the_kubelet,
+        a_workers_token_has_only_a_nodes_permissions,
+        doctor_names_a_workers_fault,
+        pods_outlive_a_restart,
+        leave_keeps_volumes_and_mounted_data,
+        a_member_that_is_no_worker_reaches_webhooks,
+    ]
+)

@@ -1,0 +1,52 @@
+// The flags that the commands of a host share.
+
+#include <CLI/CLI.hpp>
+
+#include "hosts/lifecycle/join_host.h"
+#include "tools/coxctl/host_commands.h"
+#include "tools/coxctl/store_client.h"
+
+namespace tools {
+
+CLI::App* host_command(CLI::App& parent, int* exit_code, const char* name, const char* help,
+                       std::function<base::Status()> run, std::string* directory) {
+    auto* sub = file_command(parent, exit_code, name, help, std::move(run));
+    // CLI11 also applies the variable to the commands that were not chosen, which share
+    // `directory`.
+    const auto set = [sub, directory](const std::string& value) {
+        if (sub->parsed()) *directory = value;
+    };
+    sub->add_option_function<std::string>(
+           "--dir", set, "Directory with this node's configuration, certificates and keys.")
+        ->envname("COXSWAIN_HOST_DIR")
+        ->default_str(*directory);
+    return sub;
+}
+
+void add_host_options(CLI::App* sub, HostOptions* o) {
+    sub->add_option("--name", o->name, "Name of this node. Default: the hostname.");
+    sub->add_option("--address", o->address,
+                    "IP address or DNS name at which other hosts reach this one. Default: the "
+                    "source address of the default route.");
+    sub->add_option("--state-dir", o->state,
+                    "Directory for data, snapshots and the log. Default: /var/lib/coxswain, or the "
+                    "subdirectory state of a non-default --dir.");
+    sub->add_option("--api-port", o->api_port,
+                    "Port of the Kubernetes API. It must be the same on all control-plane nodes.")
+        ->capture_default_str();
+    sub->add_option("--client-port", o->client_port, "Port of the datastore's etcd API.")
+        ->capture_default_str();
+    sub->add_option("--peer-port", o->peer_port,
+                    "Port for Raft traffic between control-plane nodes.")
+        ->capture_default_str();
+}
+
+void add_join_options(CLI::App* sub, JoinOptions* o) {
+    sub->add_option("api", o->api, "Address (host:port) of the cluster's Kubernetes API.");
+    sub->add_option("--token", o->token, "Join token from coxctl init or coxctl token create.");
+    sub->add_option(
+        "--ca-hash", o->ca_hash,
+        "Hash of the cluster CA, with which this host verifies the cluster before it joins.");
+}
+
+}  // namespace tools
