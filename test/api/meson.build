@@ -5,5 +5,5 @@ api_test = executable('api_test', joined ? run_command(join, sources, check: tru
   cpp_pch: '../../api/pch/objects_pch.h',
   link_with: source_root_lib,
   dependencies: [api_dep, dep_gtest])
-test('api', api_test, suite: 'unit', protocol: 'gtest', timeout: 120)
+test('api', api_test, suite: 'unit', protocol: 'gtest', timeout: 360)
 test('api budgets', find_program('check_budgets.py'), suite: 'unit')

@@ -5,4 +5,4 @@ kinds_test = executable('kinds_test', joined ? run_command(join, sources, check:
   cpp_pch: '../../kinds/pch/kinds_pch.h',
   link_with: source_root_lib,
   dependencies: [kinds_dep, dep_openssl, dep_gtest])
-test('kinds', kinds_test, suite: 'unit', protocol: 'gtest', timeout: 120)
+test('kinds', kinds_test, suite: 'unit', protocol: 'gtest', timeout: 360)

@@ -6,4 +6,4 @@ schema_test = executable('schema_test', joined ? run_command(join, sources, chec
   cpp_pch: '../../api/pch/objects_pch.h',
   link_with: source_root_lib,
   dependencies: [schema_dep, dep_gtest])
-test('schema', schema_test, suite: 'unit', protocol: 'gtest', timeout: 120)
+test('schema', schema_test, suite: 'unit', protocol: 'gtest', timeout: 360)

@@ -100,7 +100,9 @@ def precompiled_header(build, flags):
     """The libraries and the messages. As in clangd, it lacks their function bodies, which no check reports on."""
     messages = sorted(build.glob("api/proto/*.pb.h"))
     inputs = [file.stat().st_mtime for file in (*messages, ROOT / LIBRARY_HEADERS[0], DPKG_STATUS) if file.exists()]
-    text = f"// {digest(inputs, flags)}\n" + "".join(f"#include <{name}>\n" for name in ("boost/json.hpp", *LIBRARY_HEADERS))
+    text = f"// {digest(inputs, flags)}\n" + "".join(
+        f"#include <{name}>\n" for name in ("boost/json.hpp", *LIBRARY_HEADERS)
+    )
     text += "".join(f"#include <{file.relative_to(build)}>\n" for file in messages)
     header, out = build / "lint.h", build / "lint.pch"
     if not out.exists() or header.read_text() != text:
