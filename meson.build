@@ -182,7 +182,7 @@ if with_programs
   dep_sodium = dependency('libsodium', static: true, include_type: 'system')
   isal = get_option('isal')
   dep_isal = isal == '' ? dependency('libisal', include_type: 'system') \
-    : declare_dependency(compile_args: '-isystem' + isal, link_args: isal / 'libisal.a')
+    : declare_dependency(compile_args: '-isystem' + (isal / 'include'), link_args: isal / 'libisal.a')
   dep_cli = dependency('CLI11', include_type: 'system', default_options: others)
   # The programs allocate by jemalloc; sanitizers bring their own allocator.
   dep_jemalloc = get_option('b_sanitize') == 'none' ? dependency('jemalloc', required: false, include_type: 'system') : dependency('', required: false)
