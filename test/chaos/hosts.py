@@ -70,7 +70,9 @@ class Host:
         if self.holder.stdout.readline() != b"up\n":
             raise Failure(f"the host {self.name} does not start")
         self.pid = int(pathlib.Path(f"/proc/{self.holder.pid}/task/{self.holder.pid}/children").read_text().split()[0])
-        run("ip", "link", "add", "name", self.name, "type", "veth", "peer", "name", "eth0", "netns", self.pid)
+        # A host keeps its MAC address through a reboot.
+        mac = "02:00:" + ":".join(f"{int(part):02x}" for part in self.address.split("."))
+        run("ip", "link", "add", "name", self.name, "type", "veth", "peer", "name", "eth0", "address", mac, "netns", self.pid)
         run("ip", "link", "set", "dev", self.name, "master", "switch", "up")
         for command in (f"address add {self.address}/24 dev eth0", "link set eth0 up", "link set lo up", f"route add default via {OWN}"):
             self.run("ip", *command.split())
