@@ -323,20 +323,14 @@ base::Task<void> Admission::run_validating(const api::ResourceInfo& resource,
                                            const AdmittedWrite& write,
                                            const WriteContext& context) {
     if (is_configured() && !is_control_plane_write(write, context)) {
-        const auto began = base::steady_now();
         CO_TRY_VOID(co_await ask_others(write, context));
         // Webhooks take time, in which the namespace may have been deleted and emptied.
-        // This worker's cache may lag behind that. A fast call does not pay for the round trip.
-        constexpr base::Millis kSlowCall{20};
-        const bool was_slow = base::steady_now() - began > kSlowCall;
+        if (registry_.caches().lags()) CO_TRY_VOID(co_await registry_.caches().catch_up());
         AccessChecks checks(registry_.authorizer());
         const Admitting admitting{registry_, resource, write, context, checks};
-        for (const Plugin* plugin : plugins_for(admitting.subject())) {
-            if (plugin->admit_later != check_namespace || !plugin->looks_at(write)) continue;
-            if (was_slow && resource.namespaced)
-                CO_TRY_VOID(co_await admitting.caches().wait_fresh());
-            CO_TRY_VOID(co_await check_namespace(admitting));
-        }
+        for (const Plugin* plugin : plugins_for(admitting.subject()))
+            if (plugin->admit_later == check_namespace && plugin->looks_at(write))
+                CO_TRY_VOID(co_await check_namespace(admitting));
     }
     // Quotas are charged for what nobody refuses any more.
     co_return co_await ask_plugins(resource, write, context, true);
