@@ -6,14 +6,18 @@ namespace api {
 
 std::optional<std::string> answer_as_stored(const ResourceInfo& resource, std::string_view stored,
                                             std::int64_t revision) {
-    if (revision < resource.complete_since) return std::nullopt;
-    const std::string head = fmt::format(R"({{"kind":"{}","apiVersion":"{}/{}","metadata":{{")",
-                                         resource.kind, resource.group, resource.version);
-    if (!stored.starts_with(head) || stored.find('\n') != std::string_view::npos)
-        return std::nullopt;
-    stored.remove_prefix(head.size());
-    if (stored.find("resourceVersion") != std::string_view::npos) return std::nullopt;
-    return fmt::format(R"({}resourceVersion":"{}","{})", head, revision, stored);
+    constexpr std::string_view kMetadata = R"(","metadata":{")";
+    auto head = fmt::format(R"({{"kind":"{}","apiVersion":"{}/)", resource.kind, resource.group);
+    if (!stored.starts_with(head)) return std::nullopt;
+    stored.remove_prefix(stored.find('"', head.size()));
+    if (!stored.starts_with(kMetadata) || stored.find('\n') != stored.npos) return std::nullopt;
+    stored.remove_prefix(kMetadata.size());
+    // Few other bytes are a V, so this is much faster than searching for the whole name.
+    for (std::size_t at = 0; (at = stored.find(R"(Version":)", at)) != stored.npos; ++at)
+        if (stored.substr(0, at).ends_with("resource")) return std::nullopt;
+    head += fmt::format(R"({}{}resourceVersion":"{}",")", resource.version, kMetadata, revision);
+    head += stored;
+    return head;
 }
 
 }  // namespace api

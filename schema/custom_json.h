@@ -10,9 +10,9 @@
 
 namespace api {
 
-// The answer for what is `stored`, which is valid JSON: the same with its resourceVersion. Nullopt
-// where it has to be decoded: it is older than `resource.complete_since`, or in another writer's
-// form.
+// The response for what is `stored`, which is valid JSON that needs no pruning or defaults: the
+// same with its resourceVersion, and the apiVersion of `resource`. Nullopt where it has to be
+// decoded, because it is in another writer's form.
 std::optional<std::string> answer_as_stored(const ResourceInfo& resource, std::string_view stored,
                                             std::int64_t revision);
 

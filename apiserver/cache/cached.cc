@@ -73,6 +73,13 @@ std::string definition_of(const api::ResourceInfo& resource) {
     return m.uid() + std::to_string(m.generation());
 }
 
+// Identifies the schema of one version of a CRD, on any worker.
+using SchemaId = std::pair<std::int64_t, std::ptrdiff_t>;
+SchemaId schema_id(const api::CustomResource& custom) {
+    return {api::version_of(custom.definition()),
+            std::ranges::find(custom.versions(), &custom) - custom.versions().begin()};
+}
+
 std::shared_ptr<const api::Sections> share_text(std::string_view text) {
     return std::make_shared<const api::Sections>(api::Sections::of_text(text));
 }
@@ -101,6 +108,7 @@ struct Cached::Views {
     };
     std::vector<Converted> converted;
     api::ObjectPtr pinned;
+    SchemaId complete_in;  // the last schema that had nothing to prune or to default
 };
 
 Cached::Cached(Private, const api::ResourceInfo& resource, std::int64_t generation, std::string key,
@@ -121,6 +129,16 @@ Cached::~Cached() = default;
 
 bool Cached::is_in(const api::ResourceInfo& resource) const {
     return &resource_ == &resource && generation_ == resource.generation;
+}
+
+bool Cached::is_complete() const {
+    if (is_own_json() && written_at_ >= resource_.complete_since) return true;
+    std::unique_lock lock(mutex_of(this));
+    const Cached* const source = views_ != nullptr ? views_->source.get() : nullptr;
+    lock.unlock();
+    if (source == nullptr) return true;  // a webhook's result
+    const std::lock_guard of_source(mutex_of(source));
+    return source->views_->complete_in == schema_id(*resource_.custom);
 }
 
 Cached::Kept Cached::keep() const {
@@ -236,7 +254,9 @@ const api::ResourceInfo& Cached::stored_in(const api::ResourceInfo& resource) co
 
 void Cached::keep_converted(const std::shared_ptr<const Cached>& object,
                             const api::ResourceInfo& resource, const api::Message& converted) {
-    const std::string json = api::to_json(converted, type_meta(resource));
+    const auto as_stored = api::clone(converted);
+    api::mutable_meta(as_stored.get())->clear_resourceversion();
+    const std::string json = api::to_json(*as_stored, type_meta(resource));
     Views::Converted result{std::string(resource.version), definition_of(resource),
                             share_text(json), json.size()};
     const std::lock_guard lock(mutex_of(object.get()));
@@ -251,13 +271,14 @@ api::ObjectPtr Cached::object() const {
     if (auto held = object_.lock()) return held;
     const Cached* const source = views_ != nullptr ? views_->source.get() : nullptr;
     lock.unlock();
-    api::ObjectPtr made;
-    if (source == nullptr) {
-        made = decode();
-    } else {
-        const bool is_ours = resource_.has_own_message() || is_own_json();
-        made = kinds::rules_of(resource_).shown(resource_, source->object(),
-                                                is_ours ? written_at_ : 0);
+    api::ObjectPtr made = source == nullptr ? decode() : source->object();
+    if (source != nullptr && (resource_.custom == nullptr || !is_complete())) {
+        const api::ObjectPtr stored = made;
+        made = kinds::rules_of(resource_).shown(resource_, stored, 0);
+        if (resource_.custom != nullptr && made == stored) {
+            const std::lock_guard of_source(mutex_of(source));
+            source->views_->complete_in = schema_id(*resource_.custom);
+        }
     }
     CHECK(made != nullptr, "{} was valid when it was cached", key_);
     lock.lock();
@@ -290,10 +311,13 @@ net::SharedBytes Cached::encoded(Encoding slot, const char* type, Make make) con
 
 net::SharedBytes Cached::json() const {
     return encoded(Encoding::kJson, nullptr, [this] {
-        auto ready = is_protobuf() || written_at_ < resource_.complete_since
-                         ? std::nullopt
-                         : api::answer_as_stored(resource_, bytes(), revision_);
-        return ready ? std::move(*ready) : api::to_shared_json(object(), type_meta(resource_));
+        const bool is_custom = resource_.custom != nullptr && is_own_json();
+        // This finds out whether it is complete, so the first response equals the later ones.
+        const api::ObjectPtr decoded = is_custom && is_complete() ? nullptr : object();
+        if (is_custom && is_complete())
+            if (auto ready = api::answer_as_stored(resource_, bytes(), revision_))
+                return std::move(*ready);
+        return api::to_shared_json(decoded ? decoded : object(), type_meta(resource_));
     });
 }
 

@@ -100,6 +100,8 @@ class Cached {
   private:
     // Whether it is in the version of `resource` as that is defined now.
     bool is_in(const api::ResourceInfo& resource) const;
+    // Of a custom resource: whether pruning and defaults are known to leave its text as it is.
+    bool is_complete() const;
     // The kept encoding in `slot` if it has this `type`; otherwise what `make` gives.
     enum class Encoding : std::uint8_t { kJson, kProtobuf, kJsonEvent, kProtobufEvent, kCount };
     template <class Make>

@@ -135,10 +135,10 @@ void Definitions::start() {
     Controller::start();
 }
 
-std::vector<DefinitionPtr> Definitions::definitions() const {
+std::vector<DefinitionPtr> Definitions::definitions(std::string_view group) const {
     std::vector<DefinitionPtr> out;
     for (const auto& [key, cached] : cache_.objects())
-        out.push_back(api::as<CustomResourceDefinition>(cached->object()));
+        if (key.ends_with(group)) out.push_back(api::as<CustomResourceDefinition>(cached->object()));
     return out;
 }
 
@@ -210,7 +210,8 @@ base::Task<void> Definitions::reconcile(std::string name) {
     const auto definition = api::as<CustomResourceDefinition>(cached->object());
     if (api::is_deleting(*definition)) co_return co_await remove_objects(definition);
     auto next = api::copy(*definition);
-    if (!accept_names(next.get(), definitions())) co_return base::Status();
+    if (!accept_names(next.get(), definitions(definition->spec().group())))
+        co_return base::Status();
     Registry::Transform replace =
         [next](const api::Message&) -> base::Result<std::unique_ptr<api::Message>> {
         return api::clone(*next);

@@ -50,7 +50,8 @@ class Definitions final : public api::Controller, private ObjectCache::Subscribe
     base::Task<void> remove_objects(DefinitionPtr definition);
     // The table, which is made anew after the cache was.
     api::CustomResources& table();
-    std::vector<DefinitionPtr> definitions() const;
+    // Those whose names end with `group`. It decodes each one that is not established.
+    std::vector<DefinitionPtr> definitions(std::string_view group = "") const;
     void enqueue_all();
 
     Registry& registry_;

@@ -64,12 +64,11 @@ void sort_groups(ApiServices& services, GroupVersions* all) {
 GroupVersions group_versions(Worker& server) {
     auto& definitions = server.definitions();
     GroupVersions out;
+    std::map<std::pair<std::string_view, std::string_view>, std::ptrdiff_t> places;
     const auto add = [&](const api::ResourceInfo* r) {
-        auto it = std::find_if(out.begin(), out.end(), [&](const auto& gv) {
-            return gv.group == r->group && gv.version == r->version;
-        });
-        if (it == out.end())
-            it = out.insert(out.end(), GroupVersion{r->group, r->version, {}, nullptr});
+        const auto [place, is_new] = places.try_emplace({r->group, r->version}, std::ssize(out));
+        if (is_new) out.push_back({r->group, r->version, {}, nullptr});
+        const auto it = out.begin() + place->second;
         // A built-in version hides the CRDs in it.
         if (r->custom == nullptr || it->resources.empty() || it->resources[0]->custom != nullptr)
             it->resources.push_back(r);
@@ -234,6 +233,7 @@ std::string openapi_index(Worker& server) {
 }
 
 bool serve_openapi(Worker& server, RequestContext& context, std::string_view path) {
+    if (!path.starts_with("/openapi/")) return false;
     auto& documents = server.documents();
     const auto custom = server.definitions().all();
     if (path == "/openapi/v2") {
@@ -315,6 +315,13 @@ base::Task<bool> serve_discovery(Worker& server, std::shared_ptr<RequestContext>
             co_return true;
         }
     if (serve_openapi(server, *context, path)) co_return true;
+    if ((path == "/api" || path == "/apis") && context->accepted.as == "APIGroupDiscoveryList") {
+        auto make = [&] {
+            return json::serialize(aggregated(group_versions(server), path == "/api"));
+        };
+        server.documents().respond(*context, path, make, context->accepted.content_type());
+        co_return true;
+    }
     const GroupVersions all = group_versions(server);
     if (path == "/") {
         json::array paths{"/api",     "/api/v1",     "/apis",       "/healthz", "/livez",
@@ -328,11 +335,6 @@ base::Task<bool> serve_discovery(Worker& server, std::shared_ptr<RequestContext>
         }
         json::object index{{"paths", std::move(paths)}};
         respond_json(*context, 200, json::serialize(index));
-        co_return true;
-    }
-    if ((path == "/api" || path == "/apis") && context->accepted.as == "APIGroupDiscoveryList") {
-        auto make = [&] { return json::serialize(aggregated(all, path == "/api")); };
-        server.documents().respond(*context, path, make, context->accepted.content_type());
         co_return true;
     }
     json::object found = legacy_document(path, all, server);
