@@ -188,6 +188,7 @@ void check_device_data(const api::runtime::RawExtension& data, const Place& at) 
 
 void check_attribute_name(std::string_view name, const Place& at) {
     constexpr std::size_t kLongest = 32;
+    if (std::ranges::count(name, '/') > 1) return;  // upstream does not check these
     const auto slash = name.find('/');
     const auto id = slash == name.npos ? name : name.substr(slash + 1);
     if (slash == 0)

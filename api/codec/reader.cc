@@ -268,6 +268,7 @@ bool Reader::unescape(std::string_view raw, std::string* out) {
         if (c != '\\') {
             const std::size_t n = utf8_length(raw.substr(i));
             out->append(n > 0 ? raw.substr(i, n) : kReplacement);
+            was_repaired_ |= n == 0;
             i += n > 0 ? n : 1;
             continue;
         }
@@ -310,6 +311,7 @@ bool Reader::unescape(std::string_view raw, std::string* out) {
                     i += 6;
                 } else if (value >= 0xD800 && value < 0xE000) {
                     value = 0xFFFD;
+                    was_repaired_ = true;
                 }
                 append_utf8(out, value);
                 break;
@@ -329,6 +331,7 @@ bool Reader::take_string(std::string_view* out) {
     *out = written_;
     if (plain) return true;
     unescaped_.clear();
+    was_repaired_ = false;
     if (!unescape(written_, &unescaped_)) return false;
     *out = unescaped_;
     return true;
@@ -448,8 +451,7 @@ bool Reader::skip(std::string_view* out) {
 
 // `value` is the latest string or key.
 void Reader::copy_string(std::string* out, std::string_view value, Escapes escapes) const {
-    if (value.data() != written_.data() &&
-        (escapes == Escapes::kFewest || value.find(kReplacement) != value.npos))
+    if (value.data() != written_.data() && (escapes == Escapes::kFewest || was_repaired_))
         return append_json_string(out, value);
     out->append(written_.data() - 1, written_.size() + 2);
 }

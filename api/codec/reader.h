@@ -72,6 +72,7 @@ class Reader {
     int arrays_ = 0;  // of those levels
     // A scan that declines has been in vain, so nested values could make the time quadratic.
     int scans_to_decline_ = 4;
+    bool was_repaired_ = false;  // the latest string that was unescaped is not valid Unicode
     std::string_view written_;  // the latest string or key, as it is between its quotes
     std::string unescaped_;
     std::string error_;

@@ -48,12 +48,12 @@ class CompactScanner {
         return 0;
     }
 
-    // Reader writes a string anew if it contains U+FFFD, which a surrogate may become.
+    // It leaves invalid UTF-8 and surrogates to Reader, which repairs them.
     std::size_t special(std::size_t at) const {
         const std::string_view rest = text_.substr(at, 6);
         if (!rest.starts_with('\\')) {
             const std::size_t length = utf8_length(rest);
-            return length > 1 && !rest.starts_with("\uFFFD") ? at + length : 0;
+            return length > 1 ? at + length : 0;
         }
         if (std::string_view("\\bfnrt").find(byte(at + 1)) != std::string_view::npos) return at + 2;
         const auto is_hex = [](unsigned char c) { return std::isxdigit(c) != 0; };

@@ -14,6 +14,8 @@ constexpr std::size_t kMaxExpansion = 24;
 constexpr std::size_t kFreeBytes = 128 << 10;
 // Of a pod's spec, and of a template's. The difference is for what a pod gets besides its template.
 constexpr std::size_t kFreePodBytes = 2 << 20, kFreeTemplateBytes = kFreeBytes / 2;
+// A volume has a pointer for each kind of source.
+constexpr std::size_t kFreeVolumeBytes = sizeof(api::core::VolumeSource);
 
 bool is_pod(const api::Message& object) {
     return object.GetDescriptor() == api::core::Pod::descriptor();
@@ -44,12 +46,16 @@ base::Status check_limits(const api::ResourceInfo& resource, const api::Message&
     budget.draw_encoded(*object.GetDescriptor(), encoded);
     if (budget.exceeded()) return budget.error();
     if (kinds::rules_of(resource).facts().expands_freely) return {};
-    TRY_VOID(check_expansion("object", encoded.size(), budget.used().bytes, kFreeBytes));
-    // A template makes any number of pods, and those lack the rest of its object.
     const api::Message* spec = pod_spec_of(object);
+    const std::size_t of_volumes =
+        spec == nullptr ? 0
+                        : kFreeVolumeBytes * api::as<api::core::PodSpec>(*spec).volumes().size();
+    TRY_VOID(
+        check_expansion("object", encoded.size(), budget.used().bytes, kFreeBytes + of_volumes));
+    // A template makes any number of pods, and those lack the rest of its object.
     if (spec == nullptr) return {};
     return check_expansion("pod spec", spec->ByteSizeLong(), api::Budget::size_of(*spec).bytes,
-                           is_pod(object) ? kFreePodBytes : kFreeTemplateBytes);
+                           (is_pod(object) ? kFreePodBytes : kFreeTemplateBytes) + of_volumes);
 }
 
 bool exceeds_budget(const api::ResourceInfo& resource, const api::Message& object,

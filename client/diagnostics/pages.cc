@@ -128,20 +128,21 @@ std::map<std::string, std::string> build_info(const std::string& binary) {
             ? binary
             : emulated_release().first_version();
     const auto dot = version.find('.');
-    return {{"major", version.substr(1, dot - 1)},
-            {"minor", version.substr(dot + 1, version.find('.', dot + 1) - dot - 1)},
-            {"emulationMajor", "1"},
-            {"emulationMinor", std::to_string(emulated_release().minor)},
-            {"minCompatibilityMajor", "1"},
-            {"minCompatibilityMinor",
-             std::to_string(std::max(emulated_release().minor - 1, kOldestRelease.minor))},
-            {"gitVersion", version + "+coxswain"},
-            {"gitCommit", std::string(base::kVersion.commit)},
-            {"gitTreeState", base::kVersion.text.ends_with(".dirty") ? "dirty" : "clean"},
-            {"buildDate", std::string(base::kVersion.time)},
-            {"goVersion", "none"},
-            {"compiler", kCompilerName},
-            {"platform", BOOST_ARCH_ARM ? "linux/arm64" : "linux/amd64"}};
+    const int oldest = g_reports_binary_version ? kOldestRelease.minor : 0;
+    return {
+        {"major", version.substr(1, dot - 1)},
+        {"minor", version.substr(dot + 1, version.find('.', dot + 1) - dot - 1)},
+        {"emulationMajor", "1"},
+        {"emulationMinor", std::to_string(emulated_release().minor)},
+        {"minCompatibilityMajor", "1"},
+        {"minCompatibilityMinor", std::to_string(std::max(emulated_release().minor - 1, oldest))},
+        {"gitVersion", version + "+coxswain"},
+        {"gitCommit", std::string(base::kVersion.commit)},
+        {"gitTreeState", base::kVersion.text.ends_with(".dirty") ? "dirty" : "clean"},
+        {"buildDate", std::string(base::kVersion.time)},
+        {"goVersion", "none"},
+        {"compiler", kCompilerName},
+        {"platform", BOOST_ARCH_ARM ? "linux/arm64" : "linux/amd64"}};
 }
 
 void add_build_info(const std::string& version, base::Registry* registry) {

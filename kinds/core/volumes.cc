@@ -6,6 +6,7 @@
 #include "api/names.h"
 #include "api/proto/core_v1_podspec.pb.h"
 #include "api/quantity.h"
+#include "api/ungated.h"
 #include "kinds/core/annotations.h"
 #include "kinds/core/claims.h"
 #include "kinds/core/volume_files.h"
@@ -147,7 +148,8 @@ void check_middle_sources(const core::VolumeSource& v, const Place& at, OnlyOne*
     if (takes(v.has_storageos(), "storageos")) check_storage_os(v.storageos(), at / "storageos");
 }
 
-void check_late_sources(const core::VolumeSource& v, const Place& at, OnlyOne* sources) {
+void check_late_sources(const core::VolumeSource& v, const Place& at, bool is_template,
+                        OnlyOne* sources) {
     const auto takes = [&](bool is_set, const char* name) { return sources->takes(is_set, name); };
     if (takes(v.has_projected(), "projected")) check_projected(v.projected(), at / "projected");
     if (takes(v.has_scaleio(), "scaleIO"))
@@ -158,17 +160,18 @@ void check_late_sources(const core::VolumeSource& v, const Place& at, OnlyOne* s
     if (takes(v.has_ephemeral(), "ephemeral"))
         check_claim_template(v.ephemeral(), at / "ephemeral");
     if (takes(v.has_image(), "image")) {
-        (at / "image" / "reference").needs(v.image().reference());
+        if (!is_template || api::has_change("ImageVolumeInTemplate"))
+            (at / "image" / "reference").needs(v.image().reference());
         (at / "image" / "pullPolicy")
             .needs_one_of(v.image().pullpolicy(), {"Always", "IfNotPresent", "Never"});
     }
 }
 
-void check_source(const core::Volume& volume, const Place& at) {
+void check_source(const core::Volume& volume, const Place& at, bool is_template) {
     OnlyOne sources(at, "may not specify more than 1 volume type");
     check_early_sources(volume, at, &sources);
     check_middle_sources(volume.volumesource(), at, &sources);
-    check_late_sources(volume.volumesource(), at, &sources);
+    check_late_sources(volume.volumesource(), at, is_template, &sources);
     if (sources.none()) at.required("must specify a volume type");
 }
 
@@ -188,7 +191,7 @@ void check_pod_volumes(CheckedPod* pod, const Place& spec, const std::string& na
         if (is_named && pod->volumes.contains(volume.name()) &&
             pod->volumes.at(volume.name()) != nullptr)
             (at / "name").duplicate(volume.name());
-        check_source(volume, at);
+        check_source(volume, at, pod->is_template);
         const std::string& claim = source.persistentvolumeclaim().claimname();
         if (made.contains(claim))
             (at / "persistentVolumeClaim" / "claimName")

@@ -78,9 +78,23 @@ std::int64_t times(std::int64_t a, std::int64_t b) {
 }
 
 // Whether it only compares the elements of its last argument with others.
-bool is_search(const Expr& call, std::span<const Value> args) {
-    return (call.name == "@in" && args[1].list() != nullptr) || call.name == "distinct" ||
-           call.name.starts_with("sets.");
+bool is_search(const Expr& call) {
+    return call.name == "distinct" || call.name.starts_with("sets.");
+}
+
+// Of the comparisons until `wanted` is found.
+std::int64_t membership_work(const Value& wanted, const List& list, std::int64_t most) {
+    std::int64_t out = 1 + static_cast<std::int64_t>(list.size());
+    // For a light value, weighing each element would take much longer than comparing it.
+    constexpr std::int64_t kLight = 64;
+    const std::int64_t own = weight(wanted, kLight, kComparedBytes);
+    for (std::size_t i = 0; own > 0 && i < list.size(); ++i) {
+        const Value element = list.at(i);
+        out += own <= kLight ? own : lesser_weight(wanted, element, most);
+        if (out > most) return kEndless;
+        if (equals(wanted, element)) break;
+    }
+    return out;
 }
 
 std::int64_t call_work(const Expr& call, const Overload& overload, std::span<const Value> args,
@@ -89,8 +103,14 @@ std::int64_t call_work(const Expr& call, const Overload& overload, std::span<con
     std::int64_t texts = 1, sum = 1, product = 1;
     if (overload.cost == Cost::kNumber)
         return std::clamp<std::int64_t>(*args[0].as<std::int64_t>(), 1, kEndless);
-    if (is_search(call, args))
-        return times(call.name == "@in" ? 1 : 1 + static_cast<std::int64_t>(args[0].size()),
+    if (call.name == "@in" && args[1].list() != nullptr)
+        return membership_work(args[0], *args[1].list(), most);
+    // The sum shares their elements.
+    if (call.name == "_+_" && args[0].list() != nullptr &&
+        args[0].list()->merge() == Type::Merge::kAtomic)
+        return 1 + static_cast<std::int64_t>(args[0].size() + args[1].size());
+    if (is_search(call))
+        return times(1 + static_cast<std::int64_t>(args[0].size()),
                      1 + weight(args.back(), most, kComparedBytes)) +
                weight(args[0], most);
     for (const auto& arg : args)
@@ -182,7 +202,7 @@ bool Evaluator::spend_on_call(const Expr& e, const Overload& overload,
     const auto cost = std::min<std::uint64_t>(work, actual_cost(e, args));
     if (!spend(static_cast<std::int64_t>(cost), work)) return false;
     const Type::Kind result = overload.result->kind;
-    if (result != Type::Kind::kBool && result != Type::Kind::kInt && !is_search(e, args))
+    if (result != Type::Kind::kBool && result != Type::Kind::kInt && !is_search(e))
         built_ += work;
     if (built_ > limit_) cancel_as_overworked();
     return !cancelled();

@@ -10,6 +10,7 @@
 #include "api/codec/scalars.h"
 #include "api/ip.h"
 #include "api/names.h"
+#include "api/ungated.h"
 #include "base/ascii.h"
 #include "base/check.h"
 #include "schema/cel/regex.h"
@@ -271,7 +272,7 @@ const Format* format_named(std::string_view name) {
 }  // namespace
 
 bool is_checked_format(std::string_view type, std::string_view format) {
-    if (format.empty()) return false;
+    if (format.empty() || (format.starts_with("k8s") && !has_change("CRDNameFormats"))) return false;
     if (type.empty() || type == "string") return format_named(format) != nullptr;
     if (type == "integer") return format == "int32" || format == "int64";
     if (type == "number") return format == "float" || format == "double";

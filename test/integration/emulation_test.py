@@ -93,7 +93,7 @@ def each_feature_appears_in_its_release():
         version = api.expect(200, "GET", "/version")
         equal(
             [int(version[key]) for key in ("minor", "emulationMinor", "minCompatibilityMinor")],
-            [37 if "KUBE_APISERVER" in os.environ else minor, minor, max(34, minor - 1)],
+            [37, minor, max(34, minor - 1)] if "KUBE_APISERVER" in os.environ else [minor, minor, minor - 1],
         )
         for since, seen in observe().items():
             equal(seen, [since <= minor] * len(seen), f"the features of 1.{since} in 1.{minor}")
@@ -126,20 +126,28 @@ def ungated_changes_begin_in_their_release() -> None:
     api.expect(201, "POST", jobs, {"metadata": {"name": job}, "spec": indexed})
     api.expect(201, "POST", NS + "/pods", {"metadata": {"name": "unbound"}, "spec": pod()})
     api.expect(201, "POST", CRDS, {"metadata": {"name": "peers.a.test"}, "spec": crd(AS_NUMBER)})
+    names = crd({"type": "string", "format": "k8s-short-name"}, "names")
+    api.expect(201, "POST", CRDS, {"metadata": {"name": "names.a.test"}, "spec": names})
+    template = {"metadata": {"name": "a"}, "template": {"spec": pod(volumes=[{"name": "v", "image": {}}])}}
     for minor in range(34, 38):
         api.configure(f"--emulated-version=1.{minor}")
-        eventually("the CRD is served", lambda: api.answers("/apis/a.test/v1/peers"))
+        eventually("the CRDs are served", lambda: all(api.answers("/apis/a.test/v1/" + n) for n in ("peers", "names")))
         tolerant = {"metadata": {"name": "a"}, "spec": pod(tolerations=[{"key": "a", "operator": "Gt"}])}
         binding = {"metadata": {"name": "unbound", "labels": {"a": "-"}}, "target": {"name": "n"}}
         seen = [
             (35, tries(CRDS, ruled("[self].sort() != []"))["status"] == 201),
             (35, '"Lt"' in tries(NS + "/pods", tolerant)["body"]["message"]),
+            (35, tries("/apis/a.test/v1/names", PEER | {"kind": "Names", "spec": "A_"})["status"] != 201),
+            (37, "image.reference" in str(tries(NS + "/podtemplates", template))),
             (36, tries("/apis/a.test/v1/peers", PEER)["status"] != 201),
             (37, tries(CRDS, ruled("matches(url(self).getEscapedPath(), '^/v1$')"))["status"] != 201),
             (37, tries(f"{jobs}/{job}", {"spec": {"completions": 11, "parallelism": 11}}, "PATCH")["status"] != 200),
             (37, tries(NS + "/pods/unbound/binding", binding)["status"] != 201),
         ]
         equal(seen, [(since, since <= minor) for since, _ in seen], f"1.{minor}")
+        if minor == 36:
+            api.expect(201, "POST", NS + "/podtemplates", template | {"metadata": {"name": "b"}})
+    api.expect(200, "PATCH", NS + "/podtemplates/b", {"template": {"metadata": {"labels": LABELS}}})
     # An expression that is stored stays valid.
     api.expect(201, "POST", CRDS, ruled("[self].sort() != []"))
     api.configure("--emulated-version=1.34")

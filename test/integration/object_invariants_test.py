@@ -65,7 +65,7 @@ class Kind:
 
 
 def random_map(depth: int = 2) -> Json:
-    words = ["a", "B", "a&&b", "<c>", "\u00e9", "\u2028", "\\u0026", 'q"\n', "\U0001f600", "\uff5e"]
+    words = ["a", "B", "a&&b", "<c>", "\u00e9", "\u2028", "\\u0026", 'q"\n', "\U0001f600", "\uff5e", "\ufffd&"]
     values = [*words, 1, -2.5, True, *([random_map(depth - 1), [random_map(0)]] * 4 if depth else [])]
     return {key: dice.choice(values) for key in dice.sample(words, 4)}
 
@@ -171,6 +171,9 @@ def pod_spec(shape: str, count: int) -> Json:
     }
     if shape in items:
         return {"containers": [{"name": "c", "image": "i", shape: list(map(items[shape], range(count)))}]}
+    if shape in ("emptyDir", "configMap"):
+        source = {"name": "c"} if shape == "configMap" else {}
+        return pod_spec("args", 0) | {"volumes": [{"name": f"v{i}", shape: source} for i in range(count)]}
     required = {"requiredDuringSchedulingIgnoredDuringExecution": {"nodeSelectorTerms": [{}] * count}}
     return pod_spec("args", 0) | {"affinity": {"nodeAffinity": required}}
 
@@ -182,8 +185,8 @@ def accepts(collection: str, body: Json) -> bool:
 
 
 def the_pods_of_an_accepted_template_are_accepted() -> None:
-    for _ in range(16):
-        case = dice.choice(["env", "ports", "args", "terms"]), int(2 ** dice.uniform(9, 13))
+    for shape in ["env", "ports", "args", "terms", "emptyDir", "configMap"] * 3:
+        case = shape, int(2 ** dice.uniform(9, 13))
         metadata = {"name": "t", "annotations": {"padding": "x" * dice.choice([0, 200_000])}}
         if accepts(NS + "/podtemplates", {"metadata": metadata, "template": {"spec": pod_spec(*case)}}):
             equal(accepts(NS + "/pods", {"metadata": {"name": "p"}, "spec": pod_spec(*case)}), True, case)
@@ -198,12 +201,41 @@ def ordinary_objects_that_upstream_can_store_are_accepted() -> None:
     kind.create("a", spec={f"key-{i}": {"a": 1, "b": 2} for i in range(36_000)})
 
 
+def searches_that_upstream_can_afford_are_accepted() -> None:
+    numbers = fields(**{f"n{i}": {"type": "integer"} for i in range(45)})
+    for name, rule, item, values in (
+        ("objects", "x in self", numbers, [dict.fromkeys(numbers["properties"], i) for i in range(450)]),
+        ("sums", "x in self + ['default']", TEXT | {"maxLength": 63}, [f"{i:058}" for i in range(450)]),
+    ):
+        rules = {"x-kubernetes-validations": [{"rule": f"oldSelf.all(x, {rule})"}]}
+        kind = Kind(name, fields(list={"type": "array", "maxItems": 512, "items": item, **rules}))
+        api.expect(200, "PATCH", kind.create("a", spec={"list": values[:-1]}), {"spec": {"list": values}})
+
+
+def each_version_shows_its_own_fields_at_every_read() -> None:
+    kind = Kind("versions", fields(a=TEXT, b=TEXT))
+    path = kind.create("a", spec={"a": "v", "b": "v"})
+    for _ in range(8):
+        stored = {"a": TEXT, "b": TEXT, "c": dice.choice([TEXT, TEXT | {"default": "v"}])}
+        shown = dict.fromkeys(dice.sample("abc", dice.randint(2, 3)), TEXT)
+        other = kind.versions(fields(**shown))[0] | {"name": "v2", "storage": False}
+        api.expect(200, "PATCH", kind.crd, {"spec": {"versions": [*kind.versions(fields(**stored)), other]}})
+        time.sleep(1 if IS_UPSTREAM else 0)
+        for version, names in dice.choices([("v1", stored), ("v2", shown)], k=6):
+            read = api.expect(200, "GET", path.replace("v1", version))
+            wanted = {name: "v" for name in names if name != "c" or "default" in stored["c"]}
+            equal((read["apiVersion"], read["spec"]), ("a.test/" + version, wanted))
+
+
 def our_limit_on_work_does_not_hold_a_finalizer() -> None:
     kind = Kind("costly")
-    path = kind.create("a", {"finalizers": ["a.test/f"]}, spec={"list": ["x" * 500] * 200})
-    rule = {"x-kubernetes-validations": [{"rule": "self.all(x, size(self + oldSelf) > 0)"}]}
+    path = kind.create("a", {"finalizers": ["a.test/f"]}, spec={"list": [f"{i:x>500}" for i in range(200)]})
+    rule = {
+        "x-kubernetes-validations": [{"rule": "self.all(x, size(self + oldSelf) > 0)"}],
+        "x-kubernetes-list-type": "set",
+    }
     kind.change(fields(list={"type": "array", "maxItems": 300, "items": TEXT, **rule}))
-    api.expect(422, "PATCH", path, {"spec": {"list": ["y" * 500] * 200}})
+    api.expect(422, "PATCH", path, {"spec": {"list": [f"{i:y>500}" for i in range(200)]}})
     api.expect(200, "PATCH", path + "/status", {"status": {"n": 1}})
     api.expect(200, "DELETE", path)
     api.expect(200, "PATCH", path, {"metadata": {"finalizers": None}})
@@ -315,6 +347,8 @@ SHARED = [
     equal_values_have_equal_bytes_and_make_no_revision,
     raw_fields_keep_their_bytes,
     every_event_shows_what_a_get_would,
+    each_version_shows_its_own_fields_at_every_read,
+    searches_that_upstream_can_afford_are_accepted,
     nobody_owns_what_a_write_could_not_change,
     beta_objects_that_were_stored_as_json_keep_their_meaning,
 ]
