@@ -112,6 +112,15 @@ void add_endpoint(const api::core::EndpointAddress& address, std::string ip, boo
     if (address.has_targetref()) *endpoint->mutable_targetref() = address.targetref();
 }
 
+void copy_metadata(const api::meta::ObjectMeta& from, api::meta::ObjectMeta* m) {
+    *m->mutable_labels() = from.labels();
+    (*m->mutable_labels())[kServiceName] = from.name();
+    (*m->mutable_labels())[kManagedBy] = kManager;
+    *m->mutable_annotations() = from.annotations();
+    m->mutable_annotations()->erase("endpoints.kubernetes.io/last-change-trigger-time");
+    m->mutable_annotations()->erase("kubectl.kubernetes.io/last-applied-configuration");
+}
+
 class Mirroring final : public api::Controller {
   public:
     Mirroring(base::Loop& loop, std::shared_ptr<api::Client> client, api::Informers& informers,
@@ -161,12 +170,7 @@ class Mirroring final : public api::Controller {
         // The Endpoints may have been recreated under the same name.
         m->clear_ownerreferences();
         *m->add_ownerreferences() = api::controller_ref(endpoints);
-        *m->mutable_labels() = from.labels();
-        (*m->mutable_labels())[kServiceName] = from.name();
-        (*m->mutable_labels())[kManagedBy] = kManager;
-        *m->mutable_annotations() = from.annotations();
-        m->mutable_annotations()->erase("endpoints.kubernetes.io/last-change-trigger-time");
-        m->mutable_annotations()->erase("kubectl.kubernetes.io/last-applied-configuration");
+        copy_metadata(from, m);
         out->set_addresstype(wanted.addresstype());
         *out->mutable_endpoints() = std::move(*wanted.mutable_endpoints());
         *out->mutable_ports() = std::move(*wanted.mutable_ports());
@@ -208,6 +212,11 @@ class Mirroring final : public api::Controller {
                             fmt::format("A max of {} addresses can be mirrored to EndpointSlices "
                                         "per Endpoints subset. {} addresses were skipped",
                                         kMaxMirroredEndpoints, wanted.over_limit));
+        if (wanted.over_size > 0)
+            events_.warning(*endpoints, "TooManyAddressesToMirror",
+                            fmt::format("The EndpointSlices would exceed {} MiB. {} addresses "
+                                        "were skipped",
+                                        kMaxMirroredBytes >> 20, wanted.over_size));
         for (auto& slice : wanted.slices) {
             const auto current = take(slice, &left);
             auto next = over(current, *endpoints, std::move(slice));
@@ -238,7 +247,15 @@ class Mirroring final : public api::Controller {
 MirroredSlices mirrored_slices(const Endpoints& endpoints) {
     MirroredSlices out;
     const MergedSubsets merged = merge_subsets(endpoints);
+    api::meta::ObjectMeta copied;
+    copy_metadata(endpoints.metadata(), &copied);
+    const std::size_t metadata_bytes = copied.ByteSizeLong();
+    std::size_t bytes = 0;
     for (const auto& [readiness, ports] : merged.ports) {
+        if (bytes > kMaxMirroredBytes) {
+            out.over_size += static_cast<int>(readiness.size());
+            continue;
+        }
         EndpointSlice v4 = empty_slice("IPv4", ports);
         EndpointSlice v6 = empty_slice("IPv6", ports);
         for (const bool pass : {true, false})
@@ -253,8 +270,11 @@ MirroredSlices mirrored_slices(const Endpoints& endpoints) {
                     add_endpoint(*merged.addresses.at(key), ip->address.text(), ready,
                                  ip->address.v4 ? &v4 : &v6);
             }
-        for (auto* slice : {&v4, &v6})
-            if (!slice->endpoints().empty()) out.slices.push_back(std::move(*slice));
+        for (auto* slice : {&v4, &v6}) {
+            if (slice->endpoints().empty()) continue;
+            bytes += metadata_bytes + slice->ByteSizeLong();
+            out.slices.push_back(std::move(*slice));
+        }
     }
     return out;
 }

@@ -15,11 +15,14 @@ namespace controllers {
 
 // Of a subset, ready ones first; the rest is left out.
 inline constexpr int kMaxMirroredEndpoints = 1000;
+// Of all slices of one object. Each repeats its labels and annotations, and may repeat addresses.
+inline constexpr std::size_t kMaxMirroredBytes = 8 << 20;
 
 struct MirroredSlices {
     std::vector<api::discovery::EndpointSlice> slices;  // address type, endpoints and ports only
     int invalid = 0;                                    // addresses that are not IP addresses
     int over_limit = 0;
+    int over_size = 0;  // addresses that kMaxMirroredBytes leaves out
 };
 // Subsets are merged first: ports with the same addresses share one slice for each IP family. An
 // address that is listed as both ready and not ready for a port is not ready.

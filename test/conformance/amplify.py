@@ -5,20 +5,30 @@ import argparse
 import itertools
 import re
 import sys
+import time
+from collections.abc import Iterable
 
-from amplification.plane import Plane
+from amplification.plane import Plane, Trial
 
 # isort: split
-from amplification import headers, objects, responses
+from amplification import headers, objects, random_objects, responses
 
 
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("pattern", nargs="?", default="", help="Run only the trials whose names match.")
     parser.add_argument("--scale", type=float, default=1, help="Multiply all sizes.")
+    parser.add_argument("--minutes", type=float, help="Instead, run random pairs of objects for this long.")
+    parser.add_argument("--seed", type=int, default=1, help="Of the first random pair.")
     options = parser.parse_args()
     plane, ran, failed = Plane("--set=node-grace-seconds: 86400"), 0, 0
-    for name, trial in itertools.chain(headers.trials(plane), responses.trials(plane), objects.trials(plane)):
+    trials: Iterable[tuple[str, Trial]]
+    if options.minutes is None:
+        trials = itertools.chain(headers.trials(plane), responses.trials(plane), objects.trials(plane))
+    else:
+        end = time.monotonic() + 60 * options.minutes
+        trials = itertools.takewhile(lambda _: time.monotonic() < end, random_objects.trials(plane, options.seed))
+    for name, trial in trials:
         if re.search(options.pattern, name):
             faults = plane.faults(trial, options.scale)
             print(f"{name}: {'; '.join(faults) or 'ok'}", flush=True)

@@ -73,6 +73,14 @@ def responses_and_derived_objects_take_little_memory() -> None:
         equal(plane.faults(trials[name], share, is_timed=False), [], name)
 
 
+def mirrored_slices_have_a_total_size() -> None:
+    plane.create(A + "/services", "m", spec={"ports": [{"port": 80}]})
+    subsets = [{"addresses": [{"ip": f"10.9.0.{i}"}], "ports": [{"port": i}]} for i in range(1, 100)]
+    plane.create(A + "/endpoints", "m", metadata={"name": "m", "annotations": {"a": "x" * 200_000}}, subsets=subsets)
+    eventually("the rest is skipped", lambda: "8 MiB. 57 addresses" in str(api.expect(200, "GET", A + "/events")))
+    api.expect(200, "DELETE", A + "/services/m")
+
+
 def a_webhooks_code_is_an_http_status() -> None:
     review = responses.DOCUMENTS["/admit"] | {"response": {"uid": "UID", "status": {"code": 99999}}}
     responses.pending["/admit"] = json.dumps(review)
@@ -110,6 +118,7 @@ main(
         an_unknown_transfer_coding_is_rejected,
         the_storage_migrator_names_itself,
         responses_and_derived_objects_take_little_memory,
+        mirrored_slices_have_a_total_size,
         a_webhooks_code_is_an_http_status,
         a_quarantined_name_is_no_other_key,
         an_object_that_crashes_an_index_holds_back_only_its_namespace,

@@ -6,7 +6,7 @@ import json
 from collections.abc import Iterator, Sequence
 from typing import Any
 
-from harness import eventually
+from harness import equal, eventually
 
 from amplification.growth import Map, choices, grown
 from amplification.plane import Plane, Trial
@@ -37,6 +37,13 @@ SCENES: dict[str, dict[str, Any]] = {
             "metadata": {"labels": LABELS},
             "spec": {"nodeName": "n", "containers": [SERVER, CONTAINER], "readinessGates": [{"conditionType": "g~"}]},
             "status": {"podIP": "10.1.0.1", "phase": "Running", "conditions": [{"type": "g~", "status": "True"}]},
+        },
+    },
+    "endpoints": {
+        "v1/services": {"spec": {"ports": ({"port": 80},)}},
+        "v1/endpoints": {
+            "metadata": {"labels": LABELS, "annotations": {"a": "text"}},
+            "subsets": [{"addresses": ({"ip": "fd00::~"},), "ports": ({"port": "~"},)}],
         },
     },
     "statefulset": {
@@ -70,7 +77,11 @@ def live(plane: Plane, scene: dict[str, Any], chosen: Sequence[str], share: floa
         version, _, plural = resource.rpartition("/")
         collection = f"/{'api' if version == 'v1' else 'apis'}/{version}/namespaces/{name}/{plural}"
         body.setdefault("metadata", {})["name"] = "a"
-        made.append(plane.create(collection, "a", **body))
+        status = plane.post(collection, body)
+        if status == 413:
+            return live(plane, scene, chosen, share / 3)
+        equal(status, 201, collection)
+        made.append(collection + "/a")
         if "status" in body:
             plane.api.expect(200, "PATCH", made[-1] + "/status", {"status": body["status"]})
         if plural == "resourcequotas":
@@ -83,8 +94,7 @@ def live(plane: Plane, scene: dict[str, Any], chosen: Sequence[str], share: floa
 
 
 def trials(plane: Plane) -> Iterator[tuple[str, Trial]]:
-    status = {"capacity": {"pods": "100"}, "conditions": [{"type": "Ready", "status": "True"}]}
-    plane.create("/api/v1/nodes", "n", status=status)
+    plane.add_node("n")
     for name, objects in SCENES.items():
         scene = {"v1/resourcequotas": QUOTA, **objects}
         for chosen in choices(scene):

@@ -54,6 +54,10 @@ class Plane:
         eventually(f"{name} has its ServiceAccount", lambda: self.api.answers(path + "/serviceaccounts/default"), 90)
         return path
 
+    def add_node(self, name: str) -> None:
+        status = {"capacity": {"pods": "100"}, "conditions": [{"type": "Ready", "status": "True"}]}
+        self.create("/api/v1/nodes", name, status=status)
+
     def usage(self) -> dict[str, Cost]:
         out = {}
         for name, process in self.processes.items():
