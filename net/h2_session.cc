@@ -41,6 +41,21 @@ void* reallocate(void* block, std::size_t bytes, void*) {
 struct H2Session::Callbacks {
     static H2Session* self(void* user) { return static_cast<H2Session*>(user); }
 
+    // Connection errors of RFC 9113, 5.1.1 and 6.3, for frames that nghttp2 would ignore.
+    static int begin_frame(nghttp2_session* session, const nghttp2_frame_hd* frame, void* user) {
+        H2Session* s = self(user);
+        const std::int32_t id = frame->stream_id;
+        bool is_invalid = frame->type == NGHTTP2_PRIORITY && id == 0;
+        if (frame->type == NGHTTP2_HEADERS && nghttp2_session_check_server_session(session)) {
+            // Trailers may have crossed a reset or a GOAWAY.
+            is_invalid = id <= s->last_opened_ && id > s->last_reset_ && !s->going_away_ &&
+                         nghttp2_session_find_stream(session, id) == nullptr;
+            s->last_opened_ = std::max(s->last_opened_, id);
+        }
+        if (is_invalid) nghttp2_session_terminate_session(session, NGHTTP2_PROTOCOL_ERROR);
+        return 0;
+    }
+
     static int begin_headers(nghttp2_session*, const nghttp2_frame* frame, void* user) {
         H2Session* s = self(user);
         if (frame->hd.type != NGHTTP2_HEADERS || frame->headers.cat != NGHTTP2_HCAT_REQUEST)
@@ -116,6 +131,8 @@ struct H2Session::Callbacks {
     }
 
     static int frame_send(nghttp2_session* session, const nghttp2_frame* frame, void* user) {
+        if (frame->hd.type == NGHTTP2_RST_STREAM)
+            self(user)->last_reset_ = std::max(self(user)->last_reset_, frame->hd.stream_id);
         if (frame->hd.type != NGHTTP2_HEADERS && frame->hd.type != NGHTTP2_DATA) return 0;
         H2Stream* stream = self(user)->find(frame->hd.stream_id);
         if (!stream) return 0;
@@ -203,6 +220,7 @@ struct H2Session::Callbacks {
         static const nghttp2_session_callbacks* const callbacks = [] {
             nghttp2_session_callbacks* c = nullptr;
             nghttp2_session_callbacks_new(&c);
+            nghttp2_session_callbacks_set_on_begin_frame_callback(c, begin_frame);
             nghttp2_session_callbacks_set_on_begin_headers_callback(c, begin_headers);
             nghttp2_session_callbacks_set_on_header_callback2(c, header);
             nghttp2_session_callbacks_set_on_frame_recv_callback(c, frame_recv);

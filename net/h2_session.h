@@ -189,6 +189,9 @@ class H2Session {
     std::size_t burst_ = 0;
     std::size_t growing_bytes_ = 0;
     std::size_t open_streams_ = 0;
+    // The highest stream IDs that a client has opened, and that this side has reset.
+    std::int32_t last_opened_ = 0;
+    std::int32_t last_reset_ = 0;
     bool going_away_ = false;
     bool moved_ = false;          // some stream's body, since reset_stalled()
     std::vector<H2Stream*> all_;  // unordered; each stream knows its place
