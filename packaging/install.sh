@@ -17,6 +17,10 @@ fetch() {
 main() {
     case "$#:${1:-}" in [12]:*://*) ;; *) fail "usage: install.sh BASE-URL [DIRECTORY, by default /usr/local/bin]" ;; esac
     url=${1%/} bin=${2:-/usr/local/bin}
+    case $url in
+        https://* | file://*) ;;
+        *) echo "install.sh: warning: $url is not HTTPS, so anyone on the network path can replace the programs and their checksums" >&2 ;;
+    esac
     platform=$(uname -sm | sed 's/Linux /linux-/; s/x86_64/amd64/; s/aarch64/arm64/')
     # On the same file system, so that each program is replaced in one step.
     mkdir -p "$bin" && work=$(mktemp -d "$bin/.coxswain.XXXXXX") || fail "cannot write to $bin"

@@ -143,8 +143,9 @@ FairQueue::NodePtr FlowControl::health_check_leaf(net::Connection& connection,
     constexpr std::size_t kHelloBytes = 512;
     const std::string hello = connection.peek(kHelloBytes);
     // The name is "<cluster ID>.invalid", but the ID is unknown until the watch cache has loaded.
-    if (hello.find(".invalid") != std::string::npos) limits_.has_balancer = true;
-    if (cluster_id_.empty() || hello.find(cluster_id_) == std::string::npos) return nullptr;
+    if (hello.find(cluster_id_.empty() ? ".invalid" : cluster_id_) == hello.npos) return nullptr;
+    limits_.has_balancer = true;
+    if (cluster_id_.empty()) return nullptr;
     recognized.add();
     return health_checks_->child(address);
 }

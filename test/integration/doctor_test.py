@@ -105,6 +105,8 @@ def a_healthy_cluster_gets_no_warning() -> None:
 
 
 def the_bundle_has_no_secrets() -> None:
+    with (a.dir / "state/log").open("a") as log:
+        print(f'Post "{URL}/{TOKEN}?timeout=10s": connection refused', file=log)
     with webhook(url=f"{URL}/{TOKEN}", caBundle=CA):
         a.coxctl("doctor", "--timeout=30s", "--bundle", ROOT / "bundle.tar.gz")
     with tarfile.open(ROOT / "bundle.tar.gz") as archive:
@@ -112,6 +114,7 @@ def the_bundle_has_no_secrets() -> None:
     text = run("tar", "-xzOf", ROOT / "bundle.tar.gz")
     contains(text, "etcd_server_has_leader")
     contains(text, "starting coxswain")
+    contains(text, f'Post "{URL}": connection refused')
     for secret in TOKEN, "PRIVATE KEY", (a.dir / "cluster.key").read_text().strip():
         equal(secret in text, False, secret)
     a.fails("doctor", "--bundle", ROOT / "missing/file", reason="--bundle")

@@ -35,6 +35,15 @@ std::string tar_entry(const char* name, const std::string& content) {
     return out;
 }
 
+// The path of a webhook's URL may be a secret.
+std::string without_url_paths(std::string text) {
+    for (std::size_t at = 0; (at = text.find("://", at)) != text.npos;) {
+        at = std::min(text.find_first_of("/?\" \n", at + 3), text.size());
+        text.erase(at, text.find_first_of("\" \n", at) - at);
+    }
+    return text;
+}
+
 }  // namespace
 
 std::string findings_text(const std::vector<Finding>& findings) {
@@ -93,7 +102,7 @@ base::Status write_support_bundle(const MasterHost& host, const Facts& facts,
     if (!log) say("the bundle lacks this node's log: {}", log.error().message);
     const std::string archive = tar_entry("findings.json", json::serialize(findings_json(facts))) +
                                 tar_entry("facts.json", json_of(facts)) +
-                                (log ? tar_entry("log", *log) : "") +
+                                (log ? tar_entry("log", without_url_paths(*log)) : "") +
                                 std::string(2 * kTarBlock, '\0');
     net::Gzip gzip;
     gzip.add(net::Gzip::checksum(archive), archive.size());
