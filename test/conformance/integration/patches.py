@@ -157,6 +157,12 @@ def patch_tests(p):
     p.before(
         path, "pods, err := clientSet.CoreV1().Pods(jobObj.Namespace).List(ctx, metav1.ListOptions{Limit: 1})", again
     )
+    # The same delay keeps a controller that is about to be restarted from finishing the Job.
+    stop = "if test.restartController { cancel(); time.Sleep(time.Second); ctx = context.Background() }"
+    p.replace(path, r"^func TestJobPodFailurePolicy\([\s\S]*?(?=op := func)", rf"\g<0>{stop}; ")
+    if p.minor >= 36:
+        # A pod that the test deletes before the controller has seen the suspension keeps its finalizer.
+        p.before(path, 't.Log("Deleting pods to make them go to Terminating state")', "time.Sleep(time.Second)")
     # The Job controller's counters are in another process.
     p.begin(path, "resetMetrics", "shim.ResetJobCounters()")
     read = "if shim.Enabled { value, err = shim.JobCounter(counterVec.Name, wantMetric.Labels) }"
