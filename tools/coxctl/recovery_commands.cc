@@ -2,6 +2,7 @@
 
 #include <CLI/CLI.hpp>
 #include <boost/json.hpp>
+#include <set>
 #include <filesystem>
 #include <set>
 
@@ -54,7 +55,9 @@ base::Status print_snapshots() {
     TRY(const auto objects, list_snapshots(bucket, ""));
     boost::json::array list;
     if (!as_json()) fmt::print("{:<25} {:>12} {:>16}  URL\n", "UPLOADED", "BYTES", "REVISION");
+    std::set<std::string> clusters;
     for (const auto& [name, bytes, modified] : objects) {
+        clusters.insert(cluster_of(name));
         list.push_back({{"url", bucket.url(name)}, {"bytes", bytes}, {"uploaded", modified}});
         const std::int64_t revision = revision_of(name);
         if (revision != 0) list.back().as_object()["revision"] = revision;
@@ -62,6 +65,10 @@ base::Status print_snapshots() {
             fmt::print("{:<25} {:>12} {:>16}  {}\n", modified, bytes,
                        revision != 0 ? std::to_string(revision) : "unknown", bucket.url(name));
     }
+    clusters.erase("");
+    if (clusters.size() > 1)
+        fmt::print(stderr, "warning: these are from {} clusters, as after a restore or a drill. Each "
+                           "name begins with its cluster's ID; choose the right one\n", clusters.size());
     if (as_json()) print_json(boost::json::object{{"snapshots", std::move(list)}});
     return {};
 }

@@ -325,8 +325,14 @@ struct StoreRole::Impl {
         next_snapshot = times(Clock::now());
         struct stat newest {};
         const auto files = snapshot_series().files();
-        if (!files.empty() && ::stat(files.back().c_str(), &newest) == 0)
+        if (!files.empty() && ::stat(files.back().c_str(), &newest) == 0) {
             last_snapshot_time().set(newest.st_mtime);
+            // A restart neither postpones nor skips one.
+            next_snapshot = times(std::min(Clock::now(), Clock::from_time_t(newest.st_mtime)));
+        } else if (uploader && next_snapshot) {
+            // A new cluster has stored its keyring by then.
+            next_snapshot = std::min(*next_snapshot, Clock::now() + std::chrono::minutes(1));
+        }
         snapshots.emplace(loop);
         // The clock may be set meanwhile.
         snapshots->every(kSnapshotCheck, [this, last = Clock::now()]() mutable {

@@ -6,6 +6,7 @@
 
 #include <algorithm>
 #include <filesystem>
+#include <map>
 
 #include "base/log.h"
 #include "hosts/lifecycle/recovery.h"
@@ -42,14 +43,26 @@ std::int64_t revision_of(const std::string& name) {
     return at == name.npos ? 0 : std::strtoll(&name[at + 3], nullptr, 10);
 }
 
+std::string cluster_of(const std::string& name) {
+    constexpr std::size_t kDigits = 16;
+    const std::string file = name.substr(name.rfind('/') + 1);
+    return file.find_first_not_of("0123456789abcdef") == kDigits ? file.substr(0, kDigits) : "";
+}
+
 base::Result<std::vector<S3Bucket::Object>> list_snapshots(const S3Bucket& bucket,
                                                            const std::string& start) {
     TRY(auto objects, bucket.list(start));
     std::erase_if(objects, [](const auto& object) {
         return !object.name.ends_with(".db") && !object.name.ends_with(".db.gz");
     });
-    std::ranges::stable_sort(objects, {}, [](const S3Bucket::Object& object) {
-        return std::pair(revision_of(object.name), object.modified);
+    std::map<std::string, std::string> last_upload;
+    for (const auto& object : objects) {
+        std::string& last = last_upload[cluster_of(object.name)];
+        last = std::max(last, object.modified);
+    }
+    std::ranges::stable_sort(objects, {}, [&](const S3Bucket::Object& object) {
+        return std::tuple(last_upload[cluster_of(object.name)], revision_of(object.name),
+                          object.modified);
     });
     return objects;
 }

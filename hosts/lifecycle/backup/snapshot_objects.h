@@ -9,7 +9,10 @@ namespace tools {
 
 // 0 for a name from an earlier release.
 std::int64_t revision_of(const std::string& name);
-// Those whose names begin with `start`, the oldest data first.
+// The ID of the cluster that has uploaded it on schedule, or "".
+std::string cluster_of(const std::string& name);
+// Those whose names begin with `start`, each cluster's oldest data first. The cluster that has
+// uploaded last comes last: the revisions of a restore drill are higher, but its data is older.
 base::Result<std::vector<S3Bucket::Object>> list_snapshots(const S3Bucket& bucket,
                                                            const std::string& start);
 // Verifies the file at `path`, uploads it, and checks that the bucket lists it with its size.

@@ -16,6 +16,12 @@ namespace tools {
 SnapshotUploader::SnapshotUploader(Options options)
     : options_(std::move(options)), thread_([this](const std::stop_token& stop) { run(stop); }) {}
 
+std::string SnapshotUploader::error() {
+    const std::uint64_t request = ++requested_;
+    retry_for(base::Millis(2000), [&] { return checked_ >= request || !error_.load()->empty(); });
+    return *error_.load();
+}
+
 void SnapshotUploader::run(const std::stop_token& stop) {
     base::init_thread("upload");
     auto& failing = base::metrics().gauge(
@@ -29,13 +35,16 @@ void SnapshotUploader::run(const std::stop_token& stop) {
         const auto files = kvstore::SnapshotSeries({options_.directory, options_.member}).files();
         const std::string newest = files.empty() || !uploaded ? "" : files.back();
         const auto now = std::chrono::steady_clock::now();
-        const bool is_due = is_check_due_.exchange(false) || now > checked + std::chrono::hours(1);
-        if (newest == uploaded && !is_due && error_.load()->empty()) continue;
+        const std::uint64_t request = requested_;
+        const bool is_expected = newest == uploaded && error_.load()->empty();
+        const bool is_due = request > checked_ || now > checked + std::chrono::hours(1);
+        if (is_expected && !is_due) continue;
         checked = now;
-        const base::Status done = upload(newest, stop);
+        const base::Status done = upload(newest, is_expected, stop);
         if (stop.stop_requested()) return;
         failing.set(done ? 0 : 1);
         error_ = std::make_shared<std::string>(done ? "" : done.error().message);
+        checked_ = request;
         pause = done ? kPoll : std::clamp(2 * pause, kPoll, kMaxBackoff);
         if (done)
             uploaded = newest;
@@ -45,7 +54,8 @@ void SnapshotUploader::run(const std::stop_token& stop) {
     }
 }
 
-base::Status SnapshotUploader::upload(const std::string& path, const std::stop_token& stop) const {
+base::Status SnapshotUploader::upload(const std::string& path, bool is_expected,
+                                      const std::stop_token& stop) const {
     TRY(const S3Bucket bucket, S3Bucket::open(options_.s3, stop));
     const std::string cluster = fmt::format("{:016x}-", options_.cluster);
     const std::string start = cluster + options_.member + "-";
@@ -57,7 +67,15 @@ base::Status SnapshotUploader::upload(const std::string& path, const std::stop_t
     }
     const std::string stem = cluster + std::filesystem::path(path).stem().string();
     const auto is_newest = [&](const auto& object) { return object.name.starts_with(stem); };
-    if (std::ranges::none_of(objects, is_newest)) {
+    const auto is_whole = [&](const auto& object) {
+        std::error_code rotated;
+        const auto bytes = std::filesystem::file_size(path, rotated);
+        return is_newest(object) &&
+               (rotated || object.name.ends_with(".gz") ? object.bytes > 0 : object.bytes == bytes);
+    };
+    if (std::ranges::none_of(objects, is_whole)) {
+        if (is_expected)
+            return base::data_loss(bucket.url(stem) + " was deleted or changed after its upload");
         TRY(const std::string url, upload_snapshot(bucket, stem, path, options_.directory));
         LOG_INFO("store", "uploaded snapshot {}", url);
         TRY(objects, list_snapshots(bucket, start));

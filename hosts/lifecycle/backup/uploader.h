@@ -24,20 +24,21 @@ class SnapshotUploader {
     explicit SnapshotUploader(Options options);
 
     // Why the last attempt failed, or "". The first attempt writes and deletes an empty object. A
-    // call also makes it check that the bucket still has the newest snapshot. Any thread.
-    std::string error() {
-        is_check_due_ = true;
-        return *error_.load();
-    }
+    // call also makes it check that the bucket still has the newest snapshot, and waits up to
+    // two seconds for that. Any thread.
+    std::string error();
 
   private:
     void run(const std::stop_token& stop);
-    base::Status upload(const std::string& path, const std::stop_token& stop) const;
+    // With `is_expected`, it is an error if the bucket lacks the file.
+    base::Status upload(const std::string& path, bool is_expected,
+                        const std::stop_token& stop) const;
 
     const Options options_;
     std::atomic<std::shared_ptr<std::string>> error_{
         std::make_shared<std::string>("the S3 server has not responded yet")};
-    std::atomic<bool> is_check_due_ = false;
+    // Counts of error()'s requests.
+    std::atomic<std::uint64_t> requested_ = 0, checked_ = 0;
     std::jthread thread_;
 };
 

@@ -12,6 +12,7 @@ import socket
 import subprocess
 import sys
 import time
+import urllib.parse
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "integration"))
 import https_server
@@ -160,6 +161,29 @@ def a_manual_snapshot_is_compressed_and_restores() -> None:
     contains(node.coxctl("restore", "--in-place", "--dry-run", url, errors=True), f"revision {newest['revision']}")
 
 
+def the_snapshot_of_an_earlier_drill_is_not_the_newest() -> None:
+    for cluster, revision in (1, 5), (2, 10**13), (1, 6):
+        time.sleep(1.1)  # the resolution of the server's times
+        put_empty(f"backups/drill/{cluster:016}-cp-20200101T000000Z-r{revision}.db")
+    text = node.coxctl("snapshot", "list", "s3://backups/drill", errors=True)
+    equal(re.findall(r"-r(\d+)", text), [str(10**13), "5", "6"])
+    contains(text, "from 2 clusters")
+
+
+def a_missed_snapshot_is_saved_and_a_lost_upload_is_repeated() -> None:
+    with replaced(node.config, re.sub("snapshot-schedule: .*", "snapshot-schedule: 1h", node.config.read_text())):
+        node.coxctl("stop")
+        files = node.state / "snapshots"
+        old = max(files.glob("*.db"))
+        os.utime(old, (0, time.time() - 4000))
+        node.coxctl("start")
+        eventually("it is saved", lambda: max(files.glob("*.db")) != old)
+        eventually("it is uploaded", lambda: max(files.glob("*.db")).stem in uploads()[-1])
+        put_empty(urllib.parse.quote(uploads()[-1].removeprefix("s3://")))
+        contains(str(node.findings()), "was deleted or changed after its upload")
+        eventually("it is uploaded again", lambda: uploads()[-1] == uploads()[-2])
+
+
 def a_proxy_gets_the_virtual_host() -> None:
     with socket.create_server(("127.0.0.1", 0)) as proxy:
         proxy.settimeout(30)
@@ -211,6 +235,8 @@ main(
         a_running_cluster_restores_from_the_bucket,
         a_manual_snapshot_is_compressed_and_restores,
         a_proxy_gets_the_virtual_host,
+        the_snapshot_of_an_earlier_drill_is_not_the_newest,
+        a_missed_snapshot_is_saved_and_a_lost_upload_is_repeated,
         a_key_that_cannot_write_is_reported_before_the_first_snapshot,
         a_hung_upload_does_not_delay_a_shutdown,
         an_empty_host_restores_with_credentials_from_the_environment,
