@@ -115,7 +115,7 @@ constexpr const char* kCheckPath = R"(backend {name}
 
 constexpr int kChecks = 3;  // in the time of HaproxyOptions::patience
 
-constexpr int kAlivePort = 6444, kPeersPort = 6445;
+constexpr int kAlivePort = 6444;
 
 constexpr const char* kAlive = R"(# Health check endpoint for Keepalived.
 frontend alive

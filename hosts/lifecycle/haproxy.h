@@ -11,6 +11,9 @@
 
 namespace tools {
 
+// Where the load balancers share their state.
+inline constexpr int kPeersPort = 6445;
+
 struct NamedHost {
     std::string name;
     std::string address;

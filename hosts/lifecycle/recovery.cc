@@ -10,9 +10,11 @@
 #include "base/random.h"
 #include "base/seal.h"
 #include "hosts/lifecycle/backup/staged_restore.h"
+#include "hosts/lifecycle/doctor/doctor.h"
 #include "hosts/lifecycle/host_store.h"
 #include "hosts/lifecycle/live_cluster.h"
 #include "hosts/lifecycle/progress.h"
+#include "hosts/lifecycle/vip.h"
 #include "kvstore/admin/identity.h"
 #include "kvstore/admin/snapshots.h"
 #include "kvstore/backup/salvage.h"
@@ -121,7 +123,12 @@ base::Status replace_data(const MasterHost& host, const kvstore::Salvaged& kept)
 base::Status check_vip_is_unused(const hosts::Keyring& keyring, std::uint16_t port) {
     TRY(const Spec spec, spec_from_lines(keyring.settings));
     const net::Endpoint vip{setting_of(spec, "vip"), port};
-    if (vip.host.empty() || !is_api_ready(vip, kQuorumTimeout)) return {};
+    if (vip.host.empty()) return {};
+    if (!is_api_ready(vip, kQuorumTimeout)) {
+        // In another subnet, the VIP is changed after the restore.
+        const base::Status free = check_vip_is_free(vip.host);
+        return free || free.error().message == kVipOffLink ? base::Status() : free;
+    }
     return base::Error(base::Code::kFailedPrecondition,
                        "a running cluster serves the VIP " + vip.host +
                            "; stop its nodes first, or run coxctl restore --in-place on one");
@@ -175,6 +182,11 @@ base::Status recover(const RecoveryOptions& flags) {
     TRY(MasterHost host, MasterHost::open(flags.host.directory));
     const std::set<std::string> remembered = remembered_members(host);
     if (!flags.force) TRY_VOID(check_quorum_is_lost(host, remembered));
+    if (!flags.force && majority_runs(gather_facts(host, {kQuorumTimeout, true})))
+        return base::Error(
+            base::Code::kFailedPrecondition,
+            "most members are running, so a recovery could split the cluster. Follow "
+            "coxctl doctor, or stop the others for good, or add --force");
     if (flags.dry_run) {
         fmt::print(
             "stop the control plane on this host, and save its data in {}\ncreate a cluster from "

@@ -145,6 +145,17 @@ base::Status check_no_workers(const MasterHost& host) {
                        "read coxctl runbook worker-credentials, then add --force");
 }
 
+// Null in a dry run, which only prints the `plan`.
+base::Result<std::unique_ptr<ClusterLock>> lock_for_restart(const MasterHost& host,
+                                                            const RollingOptions& options,
+                                                            const std::string& plan) {
+    if (!options.force) TRY_VOID(check_no_workers(host));
+    if (!options.dry_run)
+        return ClusterLock::acquire(host, {{host.name(), host.client_url()}}, "coxctl revoke");
+    fmt::print("{}restart all members without the old CAs\n", plan);
+    return std::unique_ptr<ClusterLock>();
+}
+
 // Aggregated API servers trust the CAs in this ConfigMap, to which API servers only add.
 base::Status withdraw_published_cas(const MasterHost& host, const hosts::Keyring& keyring) {
     TRY(json::value config, call_api(host, "GET", kAuthenticationConfig));
@@ -258,21 +269,28 @@ base::Status revoke_user(const MasterHost& host, const std::string& user) {
     return {};
 }
 
-base::Status revoke_old_cas(const MasterHost& host, bool force) {
+base::Status revoke_old_cas(const MasterHost& host, const RollingOptions& options) {
     TRY(const auto change, KeyringChange::begin(host, true));
     TRY(const hosts::Keyring before, host.files().open_keyring());
     if (before.masters.size() < 2 && before.users.size() < 2)
         return base::not_found("there is no old CA; run coxctl certs renew --authority first");
-    if (!force) TRY_VOID(check_no_workers(host));
+    TRY(const auto lock, lock_for_restart(host, options, ""));
+    if (!lock) return {};
     TRY(const auto keyring, change.settle());
     TRY_VOID(distrust_old_cas(host, change, keyring));
     say("revoked the old CAs; {} has a valid certificate", host.files().kubeconfig());
     return {};
 }
 
-base::Status revoke_keys(const MasterHost& host, const std::vector<std::string>& lost, bool force) {
+base::Status revoke_keys(const MasterHost& host, const std::vector<std::string>& lost,
+                         const RollingOptions& options) {
     TRY(const auto change, KeyringChange::begin(host, true, lost));
-    if (!force) TRY_VOID(check_no_workers(host));
+    std::string plan;
+    for (const std::string& name : lost)
+        plan += "remove member " + name + "\n";
+    plan += "delete all join tokens, and replace cluster.key, the CAs and the other keys\n";
+    TRY(const auto lock, lock_for_restart(host, options, plan));
+    if (!lock) return {};
     TRY_VOID(remove_lost_members(host, lost));
     TRY(const auto keyring, replace_keys(host, change));
     say("all members have new keys. Back up the new {}; earlier snapshots need the earlier one",

@@ -6,7 +6,7 @@
 #include <string>
 #include <vector>
 
-#include "hosts/lifecycle/master_host.h"
+#include "hosts/lifecycle/engine/rolling_change.h"
 
 namespace tools {
 
@@ -17,10 +17,12 @@ base::Status revoke_user(const MasterHost& host, const std::string& user);
 
 // The next two need every remaining member, and restart them all. Unless `force` is set, they fail
 // with FailedPrecondition if the cluster has worker nodes, whose certificates may stop working.
+// They hold the ClusterLock.
 
 // Stops trusting all CAs but the newest.
-base::Status revoke_old_cas(const MasterHost& host, bool force);
+base::Status revoke_old_cas(const MasterHost& host, const RollingOptions& options);
 // Removes the members in `lost`, and replaces every key that a control-plane node's disk holds.
-base::Status revoke_keys(const MasterHost& host, const std::vector<std::string>& lost, bool force);
+base::Status revoke_keys(const MasterHost& host, const std::vector<std::string>& lost,
+                         const RollingOptions& options);
 
 }  // namespace tools

@@ -61,7 +61,7 @@ base::Result<std::string> interface_for(const std::string& vip) {
         if (matches && !is_network && !is_broadcast)
             return std::string(one->ifa_name, std::strcspn(one->ifa_name, ":"));
     }
-    return base::invalid_argument("it must be an unused address in one of this host's subnets");
+    return base::invalid_argument(kVipOffLink);
 }
 
 base::Result<std::string> system_program(const std::string& name) {

@@ -187,7 +187,9 @@ def a_full_quota_can_be_raised_and_workers_follow_a_new_address() -> None:
     eventually("it is full", lambda: "exceeded" in node.coxctl("put", "k", os.urandom(60_000).hex(), check=False)[1])
     node.fails("restart", "--all", reason="also raise quota-backend-bytes")
     file.write_text(node.coxctl("config", "get").replace("2000000", "2000000000"))
-    node.coxctl("config", "apply", file)
+    node.coxctl("config", "apply", "/dev/stdin", stdin=file.read_text())
+    edited = file.read_text() + "event-ttl: 2h\n"
+    contains(node.coxctl("config", "apply", "/dev/stdin", stdin=edited, check=False)[1], "would overwrite version 2")
     node.address = "127.0.0.16"
     node.coxctl("start", "--address", node.address)
     eventually(

@@ -12,7 +12,7 @@ from typing import Any
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "chaos"))
 import hosts
 from cluster import FLOATING, PROGRAMS, Master
-from harness import COXCTL, COXSWAIN, KUBECTL, Failure, Skip, kubectl, run
+from harness import COXCTL, COXSWAIN, KUBECTL, Failure, Skip, eventually, kubectl, run
 
 VIP = f"{FLOATING}:6443"
 SHARED = hosts.DISKS
@@ -68,7 +68,9 @@ class LabHost(Master):
         hosts.cut(nodes, [self])
 
     def fill_disk(self) -> None:
-        run("fallocate", "-l", shutil.disk_usage(self.disk).free - (1 << 20), self.disk / "filler")
+        # It fails if the member has written meanwhile.
+        size, file = lambda: shutil.disk_usage(self.disk).free - (1 << 20), self.disk / "filler"
+        eventually("the disk is full", lambda: run("fallocate", "-l", size(), file) == "")
 
     def take_image(self) -> None:
         """Of all its files, as a snapshot of a virtual machine has them."""
@@ -138,6 +140,11 @@ def follow(finding: dict[str, str], here: LabHost) -> bool:
     elif match := re.search(r"Run coxctl leave --force on (m\d), and join it with coxctl token create (.*)\.", cure):
         named[match[1]].coxctl("leave", "--force")
         named[match[1]].join(here, *match[2].split())
+    elif match := re.search(r"Run coxctl doctor on (m\d)", cure):
+        if "coxctl leave --force here, and join it again" not in str(named[match[1]].diagnosis()):
+            return False
+        named[match[1]].coxctl("leave", "--force")
+        named[match[1]].join(here, "--replace", match[1])
     elif match := re.match(r"Run (coxctl (?!doctor)(?:(?! on |, ).)*?)(?: on (m\d))?\.(?: |$)", cure):
         node = named[match[2]] if match[2] else here
         node.boot()
@@ -148,11 +155,11 @@ def follow(finding: dict[str, str], here: LabHost) -> bool:
     return True
 
 
-def cure_all(here: LabHost) -> None:
+def cure_all(here: LabHost, tolerated: str = "") -> None:
     """Follows the first usable cure again and again, until the cluster is healthy."""
     for _ in range(15):
         report = here.diagnosis()
-        if report["verdict"] == "healthy":
+        if report["verdict"] == "healthy" or {one["check"] for one in report["findings"]} == {tolerated}:
             return
         if not any(follow(finding, here) for finding in report["findings"]):
             time.sleep(2)

@@ -8,7 +8,9 @@ import random
 import re
 import shutil
 import sys
+import time
 from collections.abc import Callable
+from concurrent.futures import ThreadPoolExecutor
 
 from harness import equal, eventually, kubectl, main, run
 from host_lab import SHARED, VIP, LabHost, cure_all, isolate, nodes, start
@@ -43,6 +45,9 @@ COMMANDS = [
     "certs renew --authority",
     f"restore --in-place {BACKUP}",
     "recover",
+    "revoke keys",
+    "leave",
+    "stop",
 ]
 
 
@@ -69,18 +74,49 @@ class Sequence:
     def step(self) -> None:
         here, victim = self.random.sample(nodes, 2)
         fault, command = self.random.choice(list(FAULTS)), self.random.choice(COMMANDS)
-        is_fault_first, lines = self.random.random() < 0.5, self.random.choice([0, self.random.randint(1, 16)])
+        when = self.random.choice(
+            ["before", "after", *["during"] * (not command.startswith(("restore", "leave", "stop")))]
+        )
+        delay = self.random.uniform(0, 8)
+        lines = self.random.choice([0, self.random.randint(1, 16)])
         print(f"# {here.name}: {command}, killed at line {lines or None}", flush=True)
-        print(f"# {victim.name}: {fault} {'before' if is_fault_first else 'after'} it", flush=True)
+        print(f"# {victim.name}: {fault} {when} it", flush=True)
         self.tokens.append(f"token-{len(self.tokens)}")
         SPEC.write_text(re.sub(r"token-\d+", self.tokens[-1], here.coxctl("config", "get")))
-        if is_fault_first:
+        if when == "before":
             FAULTS[fault](victim)
         self.write(here)
+        if command in ("leave", "stop"):
+            self.take_out(next(node for node in nodes if node not in (here, victim)), command, here)
+        elif when == "during":
+            with ThreadPoolExecutor() as pool:
+                running = pool.submit(self.run, command, lines, here, here)
+                time.sleep(delay)
+                FAULTS[fault](victim)
+                running.result()
+        else:
+            # recover cannot tell a complete partition from the loss of the others.
+            self.run(command, lines, here, victim if when == "before" and fault != "a partition" else here)
+        if when == "after":
+            FAULTS[fault](victim)
+        self.write(here)
+        cure_all(here)
+        self.check(here)
+
+    def take_out(self, node: LabHost, command: str, here: LabHost) -> None:
+        """On a terminal, the command either refuses, or the others keep their quorum."""
+        has_run = node.shell(f"script -qec 'coxctl {command}' /dev/null")[0] == 0
+        self.write(here)
+        if has_run and command == "leave":
+            cure_all(here, tolerated="redundancy")
+            node.join(here)
+            node.take_image()
+        elif has_run:
+            cure_all(here)
+
+    def run(self, command: str, lines: int, here: LabHost, victim: LabHost) -> None:
         if command == "recover":
-            # It cannot tell a complete partition from the loss of the others.
-            node = victim if victim.is_on() and fault != "a partition" else here
-            equal(node.shell("coxctl recover")[0], 1, "recover beside a quorum")
+            equal((victim if victim.is_on() else here).shell("coxctl recover")[0], 1, "recover beside a quorum")
         elif lines and not command.startswith("restore"):
             here.killed_after(lines, "coxctl " + command)
         elif here.shell("coxctl " + command)[0] == 0:
@@ -89,11 +125,6 @@ class Sequence:
                 self.written.clear()
             if command.startswith("config"):
                 equal(self.tokens[-1] in here.coxctl("config", "get"), True, "the change is stored")
-        if not is_fault_first:
-            FAULTS[fault](victim)
-        self.write(here)
-        cure_all(here)
-        self.check(here)
 
     def check(self, here: LabHost) -> None:
         equal(here.coxctl("config", "diff"), "All nodes follow the specification.\n")
@@ -105,7 +136,9 @@ class Sequence:
                 equal(status, "200" if token == valid else "401", f"{token} on {node.name}")
             if self.is_revoked:
                 output = kubectl("-s", server, "get", "--raw=/api", config=str(SHARED / "ann"), check=False)[1]
-                equal("logged in" in output, True, f"the revoked user on {node.name}: {output}")
+                equal(
+                    "logged in" in output or "certificate" in output, True, f"the revoked user on {node.name}: {output}"
+                )
             stored = node.kubectl("-s", server, "get", "secrets", "-o=name").split()
             equal(self.written - set(stored), set(), f"the writes that {node.name} has lost")
 

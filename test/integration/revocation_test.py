@@ -132,6 +132,12 @@ def wrong_input_is_rejected():
     fails("has no member d", "revoke", "node", "c", "d")
     a.kubectl("create", "-f", "-", stdin='{"apiVersion": "v1", "kind": "Node", "metadata": {"name": "n1"}}')
     fails("add --force", "revoke", "keys")
+    key = a.read("cluster.key")
+    contains(a.coxctl("revoke", "node", "c", "--force", "--dry-run"), "remove member c")
+    a.coxctl("put", "/coxswain/lock", "a rollout")
+    fails("a rollout is running", "revoke", "keys", "--force")
+    a.coxctl("del", "/coxswain/lock")
+    equal(a.read("cluster.key"), key)
 
 
 def one_kubeconfig_is_revoked_with_its_watch():

@@ -13,7 +13,7 @@ void add_credential_commands(CLI::App& app, int* exit_code) {
     static std::string directory = kHostDirectory, argument;
     static std::vector<std::string> lost;
     static KubeconfigRequest request;
-    static bool force = false;
+    static RollingOptions restart;
     const auto add = [exit_code](CLI::App* parent, const char* name, const char* help,
                                  base::Status (*run)(const MasterHost&)) {
         const auto on_host = [run]() -> base::Status {
@@ -50,15 +50,19 @@ void add_credential_commands(CLI::App& app, int* exit_code) {
         [](const auto& host) { return revoke_user(host, argument); })
         ->add_option("name", argument, "Name of the user.")
         ->required();
-    const auto replace = [](const auto& host) { return revoke_keys(host, lost, force); };
+    const auto replace = [](const auto& host) { return revoke_keys(host, lost, restart); };
     auto* cas = add(revoke, "old-cas", "Stop trusting all but the newest CAs. All members restart.",
-                    [](const auto& host) { return revoke_old_cas(host, force); });
+                    [](const auto& host) { return revoke_old_cas(host, restart); });
     auto* keys = add(revoke, "keys", "Replace all CAs and keys. All members restart.", replace);
     auto* node = add(revoke, "node",
                      "Remove a lost control-plane node, and replace all CAs and keys.", replace);
     node->add_option("name", lost, "Names of the lost nodes or standbys.")->required();
-    for (auto* one : {cas, keys, node})
-        one->add_flag("--force", force, "Proceed although kubelets may need new certificates.");
+    for (auto* one : {cas, keys, node}) {
+        one->add_flag("--force", restart.force,
+                      "Proceed although kubelets may need new certificates.");
+        one->add_flag("--dry-run", restart.dry_run,
+                      "Check and print the steps, and change nothing.");
+    }
 }
 
 }  // namespace tools

@@ -201,6 +201,13 @@ base::Status certs_renew() {
     for (const auto& name : flags.names)
         if (auto valid = hosts::parse_api_name(name); !valid)
             return valid.error().with_context("--add-name");
+    TRY(const Spec settings, flags.removed_names.empty() ? Spec() : host.settings());
+    for (const auto& name : flags.removed_names)
+        if (const auto api = hosts::parse_api_name(name);
+            api && api->host == setting_of(settings, "vip") && !flags.drops_cas)
+            return base::invalid_argument("--remove-name " + name +
+                                          " cuts off the clients of the VIP; change vip with coxctl "
+                                          "config apply, or add --force");
     const auto change = [&host](hosts::Keyring* keyring) -> base::Status {
         for (const auto& name : flags.removed_names)
             if (std::erase(keyring->names, name) == 0)
@@ -354,7 +361,8 @@ void add_host_admin_commands(CLI::App& app, int* exit_code) {
         ->delimiter(',');
     renew->add_option("--external-ca", flags.external_ca,
                       "Replace the trusted external CAs of a migrated cluster with this PEM file.");
-    renew->add_flag("--force", flags.drops_cas, "Let --external-ca drop a trusted CA.");
+    renew->add_flag("--force", flags.drops_cas,
+                    "Let --external-ca drop a trusted CA, or --remove-name the VIP.");
 
     auto* secrets = app.add_subcommand("secrets", "Manage the encryption of Secrets at rest.");
     secrets->require_subcommand(1);

@@ -35,6 +35,13 @@ base::Result<std::unique_ptr<SpecFollower>> SpecFollower::open(MasterHost host,
         LOG_WARN("config", "{}; rebuilding it from the keyring", applied.error().message);
     TRY(const Spec spec, spec_from_lines(keyring.settings));
     out->applied_ = {{resolve_spec(spec, out->paths_)}};
+    // Only a specification names these files, so an earlier release has missed their change.
+    TRY(const Spec own, parse_spec(out->running_, out->host_.config_file()));
+    Spec missed = out->applied_.bases[0];
+    for (const auto& [key, values] : own)
+        if (setting_of(own, key).starts_with(out->paths_.directory + kInstalledFiles))
+            missed[key] = values;
+    if (missed != out->applied_.bases[0]) out->applied_.bases.push_back(std::move(missed));
     // The rollout of an earlier release may have restarted it into this one.
     if (ConfigTrial(out->paths_.directory).patience())
         out->applied_.extend({}, out->running_, out->applied_.bases[0], AppliedSpec::kUnrecorded);

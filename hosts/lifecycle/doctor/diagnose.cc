@@ -79,9 +79,10 @@ struct MemberChecks : Checks {
 
     void check_links_to(const MemberFacts& to) const {
         has(to.links, "the connections from " + to.name);
-        for (const std::string& address : {to.peer, to.client, to.api, to.proxy}) {
-            // An API server that waits for a quorum does not listen yet.
-            const bool may_be_closed = !to.ready && (address == to.api || address == to.proxy);
+        for (const std::string& address : {to.peer, to.client, to.api, to.proxy, to.balancer}) {
+            // An API server that waits for a quorum does not listen yet. HAProxy has its own check.
+            const bool may_be_closed =
+                address == to.balancer || (!to.ready && (address == to.api || address == to.proxy));
             Groups errors;
             for (const MemberFacts& from : facts.members)
                 if (is_blocked(from, address) &&
@@ -148,7 +149,9 @@ struct MemberChecks : Checks {
             if (is_blocked(other, m.peer) || is_blocked(m, other.peer))
                 return fmt::format("Allow TCP to {} from all control-plane nodes.",
                                    is_blocked(other, m.peer) ? m.peer : other.peer);
-            if (other.status && m.status && m.status->id != m.node.id &&
+            // The list of members is either one's.
+            if (other.status && m.status &&
+                (m.status->id != m.node.id || other.status->id != other.node.id) &&
                 m.status->cluster == other.status->cluster)
                 return fmt::format(
                     "Its data is from before a restore. Run coxctl leave --force on {0}, and join "
@@ -234,6 +237,16 @@ std::vector<MemberState> member_states(const Facts& facts) {
                 out.back().unreachable.push_back(other.name);
     }
     return out;
+}
+
+bool majority_runs(const Facts& facts) {
+    int voters = 0, running = 0;
+    for (const MemberFacts& m : facts.members) {
+        if (m.node.is_learner) continue;
+        ++voters;
+        running += int(m.metrics ? member_repair(*m.metrics).empty() : is_running(m));
+    }
+    return voters > 1 && 2 * running > voters;
 }
 
 Diagnosis diagnose(const Facts& facts) {

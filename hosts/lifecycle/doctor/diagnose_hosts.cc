@@ -4,6 +4,7 @@
 
 #include "hosts/lifecycle/doctor/checks.h"
 #include "hosts/lifecycle/shell.h"
+#include "hosts/lifecycle/vip.h"
 
 namespace tools {
 
@@ -121,7 +122,9 @@ struct HostChecks : Checks {
                     report.disk.path + "/restore.staged.");
         if (!report.vip.empty())
             add(kWarning, "vip", name, name + " cannot serve the VIP: " + report.vip,
-                "Run coxctl start on " + name + ".");
+                report.vip == kVipOffLink
+                    ? "Set vip to such an address with coxctl config apply --force."
+                    : "Run coxctl start on " + name + ".");
     }
 
     void check_certificate(const std::string& name, const CertificateReport& certificate,

@@ -37,9 +37,11 @@ struct Diagnosis {
     std::vector<std::string> unfinished;
 };
 
-// Both are pure.
+// These are pure.
 Diagnosis diagnose(const Facts& facts);
 std::vector<MemberState> member_states(const Facts& facts);
+// Whether most of several voters run with their data, and so lack only a network to have a quorum.
+bool majority_runs(const Facts& facts);
 
 std::string findings_text(const std::vector<Finding>& findings);
 boost::json::value findings_json(const Facts& facts);

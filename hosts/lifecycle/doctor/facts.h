@@ -64,8 +64,8 @@ BOOST_DESCRIBE_STRUCT(ClusterNode, (), (client_url, peer_url, id, is_learner))
 struct MemberFacts {
     std::string name;
     ClusterNode node;
-    // Where it should listen, each as HOST:PORT. The last two may be empty.
-    std::string peer, client, api, proxy;
+    // Where it should listen, each as HOST:PORT. The last three may be empty.
+    std::string peer, client, api, proxy, balancer;
     Fact<TextByName> ports;  // probe_ports() of those from this host, if it does not respond
     Fact<TextByName> links;  // the same from that member, for the others' ports and the VIP
     Fact<std::string> metrics;

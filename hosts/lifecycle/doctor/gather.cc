@@ -8,6 +8,7 @@
 
 #include "hosts/lifecycle/doctor/api_facts.h"
 #include "hosts/lifecycle/doctor/doctor.h"
+#include "hosts/lifecycle/haproxy.h"
 #include "hosts/lifecycle/host_store.h"
 #include "hosts/lifecycle/live_cluster.h"
 #include "hosts/lifecycle/network_probes.h"
@@ -145,7 +146,7 @@ class Gatherer {
         for (const MemberFacts& to : members_) {
             if (&to == &from || !to.metrics) continue;
             addresses.insert(addresses.end(), {to.peer, to.client});
-            if (balances) addresses.insert(addresses.end(), {to.api, to.proxy});
+            if (balances) addresses.insert(addresses.end(), {to.api, to.proxy, to.balancer});
         }
         std::erase(addresses, "");
         return ask_node<TextByName>(host_, from.node, "links",
@@ -177,6 +178,7 @@ class Gatherer {
         for (MemberFacts& m : members_) {
             if (!m.report || m.node.is_learner) continue;
             m.api = address_of(m.report->api);
+            m.balancer = address_of(m.report->api, kPeersPort);
             if (const auto port =
                     std::strtoul(m.report->setting("proxy-protocol-port").c_str(), nullptr, 0))
                 m.proxy = address_of(m.report->api, std::uint16_t(port));

@@ -221,7 +221,9 @@ base::Result<std::string> plan_text(const RolloutPlan& plan, bool as_json) {
             text += name + " needs a restart to apply or confirm its config.yaml.\n";
     }
     for (const auto& name : plan.absent)
-        text += name + " is unavailable. It catches up before it serves again.\n";
+        text += name +
+                " is unavailable. It catches up before it serves again, if its release has coxctl "
+                "rollout.\n";
     if (!as_json) return text.empty() ? "All nodes follow the specification.\n" : text;
     return json::serialize(json::object{{"changes", changes},
                                         {"nodes", nodes},

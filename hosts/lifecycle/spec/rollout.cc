@@ -49,6 +49,9 @@ base::Status read_wanted(const MasterHost& host, const RolloutOptions& options, 
     in->wanted.source +=
         ":" + net::percent_encode(std::filesystem::absolute(options.file).string());
     boost::replace_all(in->wanted.source, "%2F", "/");
+    // A file may be edited and applied again. Two uses of a pipe have nothing in common.
+    if (options.file.starts_with("/dev/") || options.file.starts_with("/proc/"))
+        in->wanted.source += " " + in->wanted.id;
     if (const auto at = options.text.find(kVersionComment); at != std::string::npos)
         in->base_version = std::strtoll(&options.text[at + kVersionComment.size()], nullptr, 10);
     return {};

@@ -19,9 +19,11 @@ struct SettingRule {
     const char* fallback = "";  // the server's default
 };
 
+constexpr const char* kLocksOutUsers = "locks out its users. Give them other credentials first";
+
 constexpr SettingRule kSettingRules[] = {
     {"vip", SettingClass::kStaged,
-     "cuts off the clients that use it. Start from the output of coxctl config get, which has it"},
+     "cuts off the clients that use it. To keep it, start from the output of coxctl config get"},
     {"service-account-issuer", SettingClass::kStaged,
      "invalidates the pods' tokens. Keep it in the list until they have been renewed"},
     {"api-audiences", SettingClass::kStaged,
@@ -33,6 +35,14 @@ constexpr SettingRule kSettingRules[] = {
      "sa.key"},
     {"client-ca-file", SettingClass::kStaged,
      "locks out the clients of that CA. Replace their certificates first"},
+    {"requestheader-client-ca-file", SettingClass::kStaged,
+     "locks out the proxies of that CA. Replace their certificates first"},
+    {"authorization-mode", SettingClass::kStaged,
+     "rejects what only that authorizer allows. Grant it in another way first", "Node,RBAC"},
+    {"authentication-config", SettingClass::kStaged, kLocksOutUsers},
+    {"authentication-token-webhook-config-file", SettingClass::kStaged, kLocksOutUsers},
+    {"oidc-issuer-url", SettingClass::kStaged, kLocksOutUsers},
+    {"oidc-client-id", SettingClass::kStaged, kLocksOutUsers},
     {"cluster-cidr", SettingClass::kStaged,
      "leaves the Nodes with pod CIDRs outside of the cluster's. Replace those Nodes first"},
     {kPodNetworkKey, SettingClass::kStaged,

@@ -26,7 +26,6 @@ namespace {
 constexpr std::size_t kMaxSpecBytes = std::size_t{256} << 10;
 constexpr std::string_view kFileNameChars =
     "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-";
-constexpr const char* kInstalledFiles = "/spec-files/";
 
 std::string setting_line(const std::string& key, std::vector<std::string> values) {
     for (auto& value : values)

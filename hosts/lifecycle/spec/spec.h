@@ -15,6 +15,9 @@
 
 namespace tools {
 
+// Where a host directory has the files of specifications.
+inline constexpr const char* kInstalledFiles = "/spec-files/";
+
 inline constexpr std::string_view kSpecFiles = "$FILES/";
 
 // The values by key, of a specification or of a config.yaml.

@@ -31,7 +31,7 @@ def cures(text: str, here: LabHost = a) -> None:
 
 def blocked_ports_of_one_node() -> None:
     start()
-    for port in 2379, 2380, 6446:
+    for port in 2379, 2380, 6445, 6446:
         b.block(port)
         cures(f"Allow TCP to {b.address}:{port}")
 
@@ -53,7 +53,9 @@ def followers_that_cannot_reach_each_other() -> None:
 def all_peer_ports_blocked() -> None:
     for node in nodes:
         node.block(2380)
-    cures("Enough members are running")
+    names("Enough members are running")
+    contains(a.shell("coxctl recover")[1], "could split the cluster")
+    cure_all(a)
 
 
 def dropped_vrrp_and_dropped_large_packets() -> None:
@@ -95,7 +97,19 @@ def a_disk_from_before_a_restore() -> None:
     a.coxctl("snapshot", "save", SHARED / "a.db")
     a.coxctl("restore", "--in-place", SHARED / "a.db")
     c.revert_to_image()
-    cure_all(a)
+    c.boot()
+    c.shell("timeout 5 coxctl start")
+    names("from before a restore", c)
+    cures("from before a restore")
+
+
+def a_disk_from_before_a_revocation() -> None:
+    c.take_image()
+    a.coxctl("revoke", "keys")
+    c.revert_to_image()
+    c.boot()
+    c.shell("timeout 5 coxctl start")
+    cures("other CAs")
 
 
 def a_changed_address_and_a_changed_vip() -> None:
@@ -104,6 +118,7 @@ def a_changed_address_and_a_changed_vip() -> None:
     c.coxctl("start", "--address=10.77.0.23")
     cure_all(a)
     a.coxctl("token", "create", "--node")
+    contains(a.shell(f"coxctl certs renew --remove-name {VIP}")[1], "cuts off the clients")
     (SHARED / "spec").write_text(a.coxctl("config", "get").replace("10.77.0.9", "10.77.0.8"))
     contains(a.shell(f"coxctl config apply {SHARED}/spec")[1], "cuts off the clients")
     a.coxctl("config", "apply", "--force", SHARED / "spec", timeout=300)
@@ -111,9 +126,22 @@ def a_changed_address_and_a_changed_vip() -> None:
     cure_all(a)
 
 
-def a_recovery_on_a_dedicated_disk() -> None:
+def a_restore_into_another_subnet() -> None:
+    a.coxctl("snapshot", "save", SHARED / "b.db")
+    restore = f"coxctl restore {SHARED}/b.db --cluster-key {shutil.copy(a.dir / 'cluster.key', SHARED)}"
     for node in nodes:
         node.coxctl("leave", "--force")
+    b.run("ip", "address", "add", "10.77.0.8/24", "dev", "eth0")
+    contains(c.shell(restore)[1], "another host already uses it")
+    c.shell("ip address flush eth0; ip address add 10.78.0.13/24 dev eth0; ip route add default via 10.78.0.1")
+    c.shell(restore)
+    names("Set vip to such an address", c)
+    (SHARED / "spec").write_text(c.coxctl("config", "get").replace("10.77.0.8", "10.78.0.9"))
+    c.coxctl("config", "apply", "--force", SHARED / "spec", timeout=300)
+    cure_all(c)
+
+
+def a_recovery_on_a_dedicated_disk() -> None:
     data = a.dir / "state/data"
     a.shell(f"mkdir -p {data}; mount -t tmpfs data {data}; mkdir {data}/lost+found; touch {a.dir}/encryption.yaml")
     a.begin("init")
@@ -137,7 +165,9 @@ main(
         no_free_inodes,
         a_stranger_with_the_lease_and_a_node_that_is_not_ready,
         a_disk_from_before_a_restore,
+        a_disk_from_before_a_revocation,
         a_changed_address_and_a_changed_vip,
+        a_restore_into_another_subnet,
         a_recovery_on_a_dedicated_disk,
     ]
 )
