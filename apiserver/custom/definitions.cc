@@ -138,7 +138,8 @@ void Definitions::start() {
 std::vector<DefinitionPtr> Definitions::definitions(std::string_view group) const {
     std::vector<DefinitionPtr> out;
     for (const auto& [key, cached] : cache_.objects())
-        if (key.ends_with(group)) out.push_back(api::as<CustomResourceDefinition>(cached->object()));
+        if (key.ends_with(group))
+            out.push_back(api::as<CustomResourceDefinition>(cached->object()));
     return out;
 }
 

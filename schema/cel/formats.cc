@@ -272,7 +272,8 @@ const Format* format_named(std::string_view name) {
 }  // namespace
 
 bool is_checked_format(std::string_view type, std::string_view format) {
-    if (format.empty() || (format.starts_with("k8s") && !has_change("CRDNameFormats"))) return false;
+    if (format.empty()) return false;
+    if (format.starts_with("k8s") && !has_change("CRDNameFormats")) return false;
     if (type.empty() || type == "string") return format_named(format) != nullptr;
     if (type == "integer") return format == "int32" || format == "int64";
     if (type == "number") return format == "float" || format == "double";

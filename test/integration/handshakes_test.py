@@ -5,6 +5,7 @@ import concurrent.futures
 import contextlib
 import os
 import pathlib
+import re
 import resource
 import select
 import signal
@@ -171,9 +172,9 @@ def after_a_large_cluster_restarts_new_connections_wait_instead():
 
 
 def but_not_behind_a_load_balancer():
+    cluster_id = re.search(r'"cluster": ?"(\w+)"', c.coxctl("status", "-o", "json"))[1]
     with connect() as check:
-        # A loading server does not know the cluster ID yet, so any ID must do.
-        check.sendall(client_hello("0123456789abcdef.invalid"))
+        check.sendall(client_hello(cluster_id + ".invalid"))
         check.recv(1)
     idle_connections_make_room_for_a_client()
 

@@ -117,12 +117,14 @@ class Sequence:
     def run(self, command: str, lines: int, here: LabHost, victim: LabHost) -> None:
         if command == "recover":
             equal((victim if victim.is_on() else here).shell("coxctl recover")[0], 1, "recover beside a quorum")
-        elif lines and not command.startswith("restore"):
+        elif command.startswith("restore"):
+            # From there on it is committed, even if a member then does not become ready.
+            if "restarting the members with the restored data" in here.shell("coxctl " + command)[1]:
+                self.written.clear()
+        elif lines:
             here.killed_after(lines, "coxctl " + command)
         elif here.shell("coxctl " + command)[0] == 0:
             self.is_revoked |= command.startswith("revoke")
-            if command.startswith("restore"):
-                self.written.clear()
             if command.startswith("config"):
                 equal(self.tokens[-1] in here.coxctl("config", "get"), True, "the change is stored")
 

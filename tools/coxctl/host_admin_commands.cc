@@ -206,8 +206,8 @@ base::Status certs_renew() {
         if (const auto api = hosts::parse_api_name(name);
             api && api->host == setting_of(settings, "vip") && !flags.drops_cas)
             return base::invalid_argument("--remove-name " + name +
-                                          " cuts off the clients of the VIP; change vip with coxctl "
-                                          "config apply, or add --force");
+                                          " cuts off the clients of the VIP; change vip with "
+                                          "coxctl config apply, or add --force");
     const auto change = [&host](hosts::Keyring* keyring) -> base::Status {
         for (const auto& name : flags.removed_names)
             if (std::erase(keyring->names, name) == 0)

@@ -67,8 +67,10 @@ base::Status print_snapshots() {
     }
     clusters.erase("");
     if (clusters.size() > 1)
-        fmt::print(stderr, "warning: these are from {} clusters, as after a restore or a drill. Each "
-                           "name begins with its cluster's ID; choose the right one\n", clusters.size());
+        fmt::print(stderr,
+                   "warning: these are from {} clusters, as after a restore or a drill. Each name "
+                   "begins with its cluster's ID; choose the right one\n",
+                   clusters.size());
     if (as_json()) print_json(boost::json::object{{"snapshots", std::move(list)}});
     return {};
 }

@@ -36,7 +36,7 @@ base::Result<std::unique_ptr<SpecFollower>> SpecFollower::open(MasterHost host,
     TRY(const Spec spec, spec_from_lines(keyring.settings));
     out->applied_ = {{resolve_spec(spec, out->paths_)}};
     // Only a specification names these files, so an earlier release has missed their change.
-    TRY(const Spec own, parse_spec(out->running_, out->host_.config_file()));
+    const Spec own = parse_spec(out->running_, "").value_or(Spec());  // catch_up() reports errors
     Spec missed = out->applied_.bases[0];
     for (const auto& [key, values] : own)
         if (setting_of(own, key).starts_with(out->paths_.directory + kInstalledFiles))
