@@ -186,7 +186,7 @@ base::Status recover(const RecoveryOptions& flags) {
         return base::Error(
             base::Code::kFailedPrecondition,
             "most members are running, so a recovery could split the cluster. Follow "
-            "coxctl doctor, or stop the others for good, or add --force");
+            "coxctl doctor, or permanently stop the others, or add --force");
     if (flags.dry_run) {
         fmt::print(
             "stop the control plane on this host, and save its data in {}\ncreate a cluster from "

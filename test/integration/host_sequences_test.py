@@ -137,10 +137,10 @@ class Sequence:
                 status = run("curl", "-sko/dev/null", "-w%{http_code}", "--oauth2-bearer", token, server + "/api")
                 equal(status, "200" if token == valid else "401", f"{token} on {node.name}")
             if self.is_revoked:
-                output = kubectl("-s", server, "get", "--raw=/api", config=str(SHARED / "ann"), check=False)[1]
-                equal(
-                    "logged in" in output or "certificate" in output, True, f"the revoked user on {node.name}: {output}"
-                )
+                # After revoke keys, a client that verifies the server would not even ask it.
+                flags = "-s", server, "--insecure-skip-tls-verify"
+                output = kubectl(*flags, "get", "--raw=/api", config=str(SHARED / "ann"), check=False)[1]
+                equal("logged in" in output, True, f"the revoked user on {node.name}: {output}")
             stored = node.kubectl("-s", server, "get", "secrets", "-o=name").split()
             equal(self.written - set(stored), set(), f"the writes that {node.name} has lost")
 

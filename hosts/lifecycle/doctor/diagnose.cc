@@ -149,7 +149,7 @@ struct MemberChecks : Checks {
             if (is_blocked(other, m.peer) || is_blocked(m, other.peer))
                 return fmt::format("Allow TCP to {} from all control-plane nodes.",
                                    is_blocked(other, m.peer) ? m.peer : other.peer);
-            // The list of members is either one's.
+            // The member list may come from either side of the restore.
             if (other.status && m.status &&
                 (m.status->id != m.node.id || other.status->id != other.node.id) &&
                 m.status->cluster == other.status->cluster)
