@@ -44,6 +44,7 @@ TEST(Worker, EachObstacleHasOneFinding) {
     expect_part(verdict_on(view, {.used_ports = {10250}}), "error: Port 10250");
     expect_part(verdict_on(view, {.has_legacy_iptables = true}), "warning: The rules of iptables");
     expect_part(verdict_on(view, {.has_other_kubelet = true}), "error: Another kubelet");
+    expect_part(verdict_on(view, {.has_other_containerd = true}), "warning: Another containerd");
     view.host.programs.erase("runc");
     expect_part(verdict_on(view, {}), "error: No executable found for runc");
     view.config.runtime_socket = "/run/crio/crio.sock";

@@ -52,6 +52,7 @@ def an_unfit_host_is_not_changed() -> None:
 
 def init_ends_with_a_ready_node() -> None:
     printed.append(first.coxctl("init", "--worker", "--set=shutdown-delay-duration: 0s"))
+    contains(first.run("nft", "list", "ruleset"), "10.96.0.1 ")
     equal(first.kubectl("get", "nodes", "--no-headers").split()[:3], ["a", "Ready", "control-plane"])
     contains(first.create("networking.k8s.io/v1", "NetworkPolicy", "p", spec={}), "NetworkPolicy is not enforced")
 
@@ -81,11 +82,22 @@ def pods_have_dns_services_egress_host_ports_and_volumes() -> None:
     equal(volumes(), [kept])
 
 
+def a_host_port_does_not_open_the_hosts_loopback() -> None:
+    get, in_pod = "curl -sm2 --noproxy '*' 127.0.0.1", "nsenter --net --target $(pgrep -or S httpd)"
+    equal(first.sh(f"{get}; {get}:10248/healthz"), "web\nok")
+    first.sh(f"{in_pod} sh -ec 'ip address flush lo; sysctl net.ipv4.conf.eth0.route_localnet=1'")
+    equal(first.sh(f"{in_pod} {get}:10248/healthz", check=False), (28, ""))
+
+
 def pods_can_verify_the_kubelet() -> None:
     (DISKS / "ca").write_text(first.kubectl("exec", "web", "--", "sh", "-c", "cat /var/run/secrets/*/*/ca.crt"))
     curl = "curl", "-sS", "--noproxy", "*", "--cacert", DISKS / "ca"
     equal(run(*curl, f"https://{first.address}:10250/metrics/resource").strip(), "Unauthorized")
     contains(run(*curl, "-d{}", f"https://{first.address}:6443/coxswain/v1/serving-certificate"), "is required")
+
+
+def the_kubelets_metrics_name_containers() -> None:
+    contains(first.kubectl("get", "--raw", "/api/v1/nodes/a/proxy/metrics/cadvisor"), 'container="web"')
 
 
 def a_workers_token_has_only_a_nodes_permissions() -> None:
@@ -147,7 +159,9 @@ main(
         init_ends_with_a_ready_node,
         snapshot_list_shows_local_files,
         pods_have_dns_services_egress_host_ports_and_volumes,
+        a_host_port_does_not_open_the_hosts_loopback,
         pods_can_verify_the_kubelet,
+        the_kubelets_metrics_name_containers,
         a_workers_token_has_only_a_nodes_permissions,
         doctor_names_a_workers_fault,
         pods_outlive_a_restart,

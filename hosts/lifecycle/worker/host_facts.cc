@@ -235,6 +235,8 @@ HostObstacles find_obstacles(const WorkerConfig& config, const HostFacts& host) 
     out.has_other_kubelet = is_present("/etc/kubernetes/kubelet.conf") ||
                             !entries_of(std::string(kKubeletRoot) + "/pods").empty();
     std::error_code ignored;
+    out.has_other_containerd =
+        config.runtime_socket.empty() && fs::is_socket(kDefaultRuntime, ignored);
     out.lacks_runtime =
         !config.runtime_socket.empty() && !fs::is_socket(config.runtime_socket, ignored);
     find_network_obstacles(host, &out);
@@ -272,6 +274,12 @@ HostVerdict judge_host(const WorkerConfig& config, const ClusterProfile& cluster
     if (found.lacks_runtime)
         out.errors.push_back("--runtime-socket " + config.runtime_socket +
                              " is not a socket. Start the runtime.");
+    if (found.has_other_containerd)
+        out.warnings.push_back(
+            fmt::format("Another containerd is running, so the kubelet's /metrics/cadvisor will "
+                        "not name containers. "
+                        "Disable it, or use it with --runtime-socket {}.",
+                        kDefaultRuntime));
     if (!host.has_cgroup_v2)
         out.warnings.emplace_back(
             "The host uses cgroup v1, which Kubernetes has deprecated. Boot it with "

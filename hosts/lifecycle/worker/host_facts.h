@@ -9,6 +9,9 @@
 
 namespace tools {
 
+// The kubelet's cAdvisor asks only this socket to which pod a container belongs.
+inline constexpr const char* kDefaultRuntime = "/run/containerd/containerd.sock";
+
 // What decides the programs' configuration.
 struct HostFacts {
     std::map<std::string, std::string> programs;  // the paths of those that exist, by name
@@ -35,7 +38,8 @@ struct HostObstacles {
     std::vector<std::string> firewalls;  // the nftables chains that drop by default
     bool has_legacy_iptables = false;
     bool has_other_kubelet = false;
-    bool lacks_runtime = false;  // at runtime_socket
+    bool has_other_containerd = false;  // at kDefaultRuntime
+    bool lacks_runtime = false;         // at runtime_socket
     bool lacks_default_route = false;
 };
 

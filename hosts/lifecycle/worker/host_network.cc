@@ -80,6 +80,13 @@ base::Status tune_vxlan() {
     return base::unavailable("flannel is not ready. Read " + worker_file("flanneld/log") + ".");
 }
 
+base::Status probe_service_rules(const HostFacts& host) {
+    TRY(const std::string tables, run_tool({host.program("nft"), "list", "tables"}));
+    if (tables.find(" kube-proxy") != tables.npos) return {};
+    return base::unavailable("kube-proxy has no rules for Services. Read " +
+                             worker_file("kube-proxy/log") + ".");
+}
+
 base::Status probe_dns(const ClusterProfile& cluster) {
     // RFC 1035: a header with one question, the name, type A and class IN.
     std::string query{0, 1, 1, 0, 0, 1, 0, 0, 0, 0, 0, 0};

@@ -17,6 +17,8 @@ base::Result<int> mtu_at(const std::string& address);
 // Unavailable until flannel has created it.
 base::Status tune_vxlan();
 
+// Whether kube-proxy has written its rules. It calls itself healthy before that.
+base::Status probe_service_rules(const HostFacts& host);
 // Whether this host's CoreDNS resolves the Service kubernetes.
 base::Status probe_dns(const ClusterProfile& cluster);
 // An error if this other Node responds directly, but not through flannel.

@@ -89,6 +89,7 @@ constexpr const char* kCorefile = R"(. {{
 )";
 
 // Untracked packets bypass kube-proxy's rules for the Service kube-dns, as with NodeLocal DNSCache.
+// portmap sets route_localnet, which would open the host's loopback to a pod with a hostPort.
 constexpr const char* kNftablesRules = R"(add table ip coxswain
 delete table ip coxswain
 table ip coxswain {{
@@ -96,7 +97,11 @@ table ip coxswain {{
         ip daddr {dns} notrack
         ip saddr {dns} notrack
     }}
-    chain prerouting {{ type filter hook prerouting priority raw; jump dns; }}
+    chain prerouting {{
+        type filter hook prerouting priority raw;
+        iif != lo ip daddr 127.0.0.0/8 drop
+        jump dns
+    }}
     chain output {{ type filter hook output priority raw; jump dns; }}
     chain postrouting {{
         type nat hook postrouting priority srcnat + 10;
@@ -105,11 +110,12 @@ table ip coxswain {{
 }}
 )";
 
-// No pod outlives a reboot, so no address should.
+// No pod outlives a reboot, so no address should. Left to itself, portmap prefers iptables,
+// whose shared tables coxctl leave cannot delete.
 constexpr const char* kCniList = R"({{"cniVersion": "1.0.0", "name": "coxswain", "plugins": [
   {{"type": "ptp", "mtu": {}, "ipam": {{"type": "host-local", "dataDir": "{}/addresses",
     "ranges": [[{{"subnet": {}}}]], "routes": [{{"dst": "0.0.0.0/0"}}]}}}},
-  {{"type": "portmap", "capabilities": {{"portMappings": true}}}}]}}
+  {{"type": "portmap", "backend": "nftables", "capabilities": {{"portMappings": true}}}}]}}
 )";
 
 // Replaces the names that the templates share, and those in `more`.

@@ -1,6 +1,7 @@
 #include "hosts/lifecycle/worker/runtime.h"
 
 #include <google/protobuf/unknown_field_set.h>
+#include <unistd.h>
 
 #include "base/blocking.h"
 #include "base/file.h"
@@ -77,6 +78,20 @@ base::Status remove_pods(const std::string& socket) {
             TRY_VOID(call_runtime(socket, method, request, kTimeout));
     }
     return {};
+}
+
+base::Status link_default_runtime() {
+    TRY_VOID(base::make_directories(std::filesystem::path(kDefaultRuntime).parent_path(), 0711));
+    if (::symlink(kOwnRuntime, kDefaultRuntime) == 0 || errno == EEXIST) return {};
+    return base::errno_error(errno, kDefaultRuntime);
+}
+
+void unlink_default_runtime() {
+    const std::filesystem::path link = kDefaultRuntime;
+    if (std::error_code ignored; read_symlink(link, ignored) != kOwnRuntime) return;
+    ::unlink(link.c_str());
+    for (const char* name : {"runc/k8s.io", "runc", "s", ""})
+        ::rmdir((link.parent_path() / name).c_str());
 }
 
 base::Status import_images(const WorkerView& view) {

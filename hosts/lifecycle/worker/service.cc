@@ -51,7 +51,8 @@ class WorkerService {
             const bool has_network = step("network", 30s, [this] { return set_up_network(view_); });
             run_kubelet();
             step("node", 5s, [this] { return follow_node(); });
-            if (!node_.is_null()) run(plan_kube_proxy(view_));
+            if (!node_.is_null() && run(plan_kube_proxy(view_)))
+                step("services", 30s, [this] { return probe_service_rules(view_.host); });
             if (has_network && view_.cluster.is_built_in()) run_pod_network();
         }
         report();
@@ -138,7 +139,10 @@ class WorkerService {
     }
 
     void run_kubelet() {
-        if (view_.config.runtime_socket.empty()) run(plan_containerd(view_));
+        if (view_.config.runtime_socket.empty()) {
+            run(plan_containerd(view_));
+            step("socket", 30s, link_default_runtime);
+        }
         if (!step("runtime", 10s, [this] { return probe_runtime(view_.config.runtime()); })) return;
         step("images", 5s, [this] { return import_images(view_); });
         // After an upgrade that came too early, the previous kubelet keeps running.

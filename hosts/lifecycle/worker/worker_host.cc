@@ -269,6 +269,7 @@ base::Status remove_worker(const WorkerRemoval& options) {
             return stopped.error().with_context("cannot stop the pods (--force continues)");
         say("warning: pods may run until the next reboot: {}", stopped.error().message);
     }
+    unlink_default_runtime();
     if (view.cluster.is_built_in()) remove_built_in_network(view);
     for (const std::string family : {"ip", "ip6"})
         for (const char* table : {" kube-proxy", " cni_hostport"})
