@@ -52,7 +52,7 @@ class WorkerService {
             run_kubelet();
             step("node", 5s, [this] { return follow_node(); });
             if (!node_.is_null() && run(plan_kube_proxy(view_)))
-                step("services", 30s, [this] { return probe_service_rules(view_.host); });
+                step("services", 10s, [this] { return keep_service_rules(); });
             if (has_network && view_.cluster.is_built_in()) run_pod_network();
         }
         report();
@@ -151,6 +151,16 @@ class WorkerService {
             run(plan_kubelet(view_));
     }
 
+    // A reload of the host's firewall may flush all tables, which kube-proxy ignores for an hour.
+    base::Status keep_service_rules() {
+        base::Status found = probe_service_rules(view_.host);
+        if (std::exchange(has_service_rules_, found.has_value()) && !found) {
+            make_all_due();
+            TRY_VOID(Supervisor::stop("kube-proxy"));
+        }
+        return found;
+    }
+
     void run_pod_network() {
         run(plan_coredns(view_));
         step("dns", 10s, [this] { return probe_dns(view_.cluster); });
@@ -239,6 +249,7 @@ class WorkerService {
     json::value node_;  // null until it has been read
     json::value peer_;  // any other Node
     bool has_had_peer_ = false;
+    bool has_service_rules_ = false;
 };
 
 // Returns whether the executable has been replaced.
