@@ -260,7 +260,8 @@ Diagnosis diagnose(const Facts& facts) {
                    "Run coxctl migrate, or coxctl migrate rollback.");
     } else if (!facts.host_error.empty()) {
         checks.add(Checks::kError, "host", "", facts.host_error,
-                   "Correct that, or run coxctl doctor on another control-plane node.");
+                   "Correct that, or run coxctl doctor on another control-plane node. For a local "
+                   "cluster, run coxctl cluster status.");
     } else if (!facts.lost_address.empty()) {
         checks.add(Checks::kError, "address", "",
                    "This host no longer has its address " + facts.lost_address,
