@@ -25,6 +25,7 @@ CONTROL = """Package: coxswain-node
 Version: {version}
 Architecture: {architecture}
 Maintainer: {maintainer}
+Installed-Size: {kib}
 Depends: iproute2, libc6 (>= {libc}), libseccomp2, nftables
 Recommends: ca-certificates
 Section: admin
@@ -130,7 +131,8 @@ def write_packages(directory: pathlib.Path) -> None:
     maintainer = f"{os.environ.get('DEBFULLNAME', 'Coxswain')} <{os.environ.get('DEBEMAIL', 'root@localhost')}>"
     libc = run("getconf", "GNU_LIBC_VERSION").split()[1]
     (ROOT / "DEBIAN").mkdir(exist_ok=True)
-    control = CONTROL.format(version=version, architecture=architecture, maintainer=maintainer, libc=libc)
+    kib = run("du", "-sk", "--apparent-size", TREE).split()[0]
+    control = CONTROL.format(version=version, architecture=architecture, maintainer=maintainer, libc=libc, kib=kib)
     (ROOT / "DEBIAN/control").write_text(control)
     for name, line in SCRIPTS.items():
         (ROOT / "DEBIAN" / name).write_text(f"#!/bin/sh\nset -e\n{line}\n")
