@@ -51,7 +51,7 @@ run_operators() {
     for name in "${@:-${OPERATORS[@]}}"; do
         [[ " ${OPERATORS[*]} " = *" $name "* ]] || usage "unknown operator '$name'; expected one of: ${OPERATORS[*]}"
         say "$name"
-        [ "$name" != kueue ] || need @nodes
+        [ "$name" != kueue ] || need @nodes @node_package
         python3 "test/conformance/operators/${name//-/_}.py" || bad=1
     done
     return $bad

@@ -4,8 +4,8 @@ import argparse
 import subprocess
 import sys
 
-from node_host import PACKAGE, STATE, start_cluster
-from harness import KUBECTL, eventually, kubectl_env, run
+from node_host import PACKAGE, start_cluster
+from harness import KUBECTL, kubectl_env, run
 from hosts import isolate
 from images import Archive, busybox, layer, with_libraries
 from upstream import program, source
@@ -71,8 +71,7 @@ def main():
     isolate()
     nodes, archive = start_cluster(members=3), images(layer(busybox()))
     for node in nodes:
-        node.add_images("e2e", archive)
-        eventually("the images are imported", lambda: node.sh(f"grep e2e.tar {STATE}/containerd/imported"), 300, 1)
+        node.import_images("e2e", archive)
         if args.extended:
             node.kubectl("label", "node", node.name, f"topology.kubernetes.io/zone=zone-{node.name}")
     sys.exit(subprocess.run([program("ginkgo"), f"--procs={args.at_once}", "--no-color", "--silence-skips", "--timeout=3h", f"--label-filter={args.labels or labels}",

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 """Real nodes join by kubeadm and run containers."""
-from real_cluster import BUSYBOX, RealCluster, coredns
+from real_cluster import BUSYBOX, RealCluster
 from harness import contains, equal, eventually, main
 from hosts import isolate
 
@@ -53,7 +53,6 @@ def a_node_is_drained():
     equal(other in c.field(".items[*].spec.nodeName", "pods"), False)
 
 
-coredns()
 isolate()
 c = RealCluster()
 main([nodes_join_by_the_line_that_a_master_prints, kubeadm_adds_kube_proxy_and_coredns, a_service_is_reached_by_its_name, kubectl_gets_through_to_containers,

@@ -133,6 +133,11 @@ class NodeHost(Host):
         images.write(folder / name)
         (folder / name).rename(folder / f"{name}.tar")
 
+    def import_images(self, name: str, images: Archive) -> None:
+        """On a running worker."""
+        self.add_images(name, images)
+        eventually("the images are imported", lambda: self.sh(f"grep {name}.tar {STATE}/containerd/imported"), 300, 1)
+
     def install(self, has_package: bool = True) -> "NodeHost":
         """Gives it an image for tests, and the package coxswain-node or else a pause image."""
         images, base = Archive(), layer(busybox())

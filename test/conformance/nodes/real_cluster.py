@@ -4,15 +4,13 @@ import json
 import os
 import subprocess
 
-from node_host import BUSYBOX, WAIT, NodeHost
+from node_host import BUSYBOX, PACKAGE, WAIT, NodeHost
 from cluster import Cluster
 from harness import SOURCE, eventually, kubectl
 from hosts import DISKS, Host
 from images import Archive, busybox, layer, with_libraries
-from programs import QUICKLY, go, module
 
 NODE_PROGRAMS = SOURCE / ".cache/kubernetes/bin"
-COREDNS = "github.com/coredns/coredns"
 PODS = "10.244.0.0/16"
 PAUSE = "example.test/pause:1"
 CONTAINERD = f"""version = 2
@@ -31,22 +29,12 @@ KUBELET = """while :; do
 done"""
 
 
-def coredns():
-    """With the plug-ins that kubeadm's configuration names: those for clouds take most of the time to build."""
-    directory = module(COREDNS, "v1.15.0")
-    if not (directory / "coredns").exists():
-        plugins = "cache errors forward health kubernetes loadbalance loop metrics ready reload".split()
-        (directory / "core/plugin/zplugin.go").write_text("package plugin\n" + "".join(f'import _ "{COREDNS}/plugin/{name}"\n' for name in plugins))
-        go("build", *QUICKLY, "-buildvcs=false", cwd=directory)
-    return directory / "coredns"
-
-
 def addon_images(proxy, dns):
     """kube-proxy and CoreDNS, under these image names."""
     images, base = Archive(), layer(busybox())
     program = {"/usr/local/bin/kube-proxy": NODE_PROGRAMS / "kube-proxy"}
     images.add(proxy, [base, layer({**with_libraries("nft"), **program})])
-    images.add(dns, [base, layer({**with_libraries("true"), "/coredns": coredns()})], Entrypoint=["/coredns"])
+    images.add(dns, [base, layer({"/coredns": PACKAGE / "bin/coredns"})], Entrypoint=["/coredns"])
     return images
 
 

@@ -11,7 +11,7 @@ import shutil
 import socket
 import subprocess
 
-from node_host import DISKS, STATE
+from node_host import DISKS, STATE, WAIT
 
 # isort: split
 from harness import BUILD, SOURCE, Failure, contains, equal, eventually, main, run
@@ -21,6 +21,25 @@ from images import Archive, busybox, layer
 DEBIAN = SOURCE / ".cache/debian-13"
 BLOCKS = re.findall(r"^```sh\n(.*?)^```", (SOURCE / "docs/tutorial.md").read_text(), re.M | re.S)
 LONG_S = 1800
+# It adds a line to its page at each start.
+COUNTER = f"""
+apiVersion: v1
+kind: PersistentVolumeClaim
+metadata: {{name: counter}}
+spec: {{accessModes: [ReadWriteOnce], resources: {{requests: {{storage: 1Mi}}}}}}
+---
+apiVersion: v1
+kind: Pod
+metadata: {{name: counter}}
+spec:
+  volumes: [{{name: data, persistentVolumeClaim: {{claimName: counter}}}}]
+  containers:
+  - name: counter
+    image: busybox:stable
+    command: [sh, -c, "cd /data; echo started >>index.html; httpd; {WAIT[2]}"]
+    ports: [{{containerPort: 80, hostPort: 8080}}]
+    volumeMounts: [{{name: data, mountPath: /data}}]
+"""
 
 
 def install_debian() -> None:
@@ -43,9 +62,10 @@ def make_disk(packages: list[pathlib.Path]) -> None:
         directory.mkdir(parents=True)
     for package in packages:
         shutil.copy(package, own / "root")
+    (own / "root/counter.yaml").write_text(COUNTER)
     images, base = Archive(), layer(busybox())
     images.add("busybox:stable", [base])
-    images.add("nginx:stable", [base, layer({"/index.html": b"Welcome\n"})], Cmd=["httpd", "-f"])
+    images.add("nginx:stable", [base, layer({"/index.html": b"Welcome\n"})], Cmd=["sh", "-c", "httpd; " + WAIT[2]])
     images.write(own / STATE[1:] / "images/tutorial.tar")
     run("mount", "-t", "overlay", "-o", f"lowerdir={own}:{DEBIAN}", "root", root)
     run("mke2fs", "-q", "-t", "ext4", "-d", root, DISKS / "disk", "6G", timeout=LONG_S)
@@ -67,7 +87,8 @@ class Guest:
         with theirs:
             self.qemu = subprocess.Popen(shlex.split(command), pass_fds=[theirs.fileno()], stdin=subprocess.DEVNULL)
         self.read_until("# ")
-        self.run("stty -F /dev/ttyS1 -echo; PS1= PS2=; export HOME=/root; cd; systemctl is-system-running --wait")
+        self.run("stty -F /dev/ttyS1 -echo; bind 'set enable-bracketed-paste off'; PS1= PS2=")
+        self.run("export HOME=/root; cd; systemctl is-system-running --wait")
 
     def read_until(self, pattern: str) -> re.Match[str]:
         text = ""
@@ -94,11 +115,16 @@ class Guest:
         get = "sleep 10; kubectl exec deployment/web -- timeout 5 wget -qO- web"
         eventually("the Service responds", lambda: "Welcome" in self.run(get), LONG_S / 3)
 
+    def count_starts(self) -> int:
+        get = r"sleep 3; (printf 'GET / HTTP/1.0\r\n\r\n' >&0; cat) <>/dev/tcp/10.0.2.15/8080"
+        return eventually("the hostPort responds", lambda: self.run(get).count("started"), LONG_S / 3)
+
 
 def three_commands_make_a_ready_node() -> None:
     equal(len(BLOCKS[0].splitlines()), 3)
     equal("warning:" in guest.run_block(BLOCKS[0]), False)
-    contains(guest.run("kubectl get nodes -o wide; stat -fc %T /sys/fs/cgroup"), " Ready ")
+    contains(guest.run("kubectl get nodes -o wide"), " Ready ")
+    contains(guest.run("stat -fc %T /sys/fs/cgroup"), "cgroup2")
 
 
 def the_workload_runs() -> None:
@@ -107,11 +133,15 @@ def the_workload_runs() -> None:
     contains(output, "The cluster is healthy")
 
 
+def a_pod_has_a_volume_and_a_host_port() -> None:
+    guest.run("kubectl create -f counter.yaml")
+    equal(guest.count_starts(), 1)
+
+
 def pods_outlive_the_service() -> None:
-    before = guest.run("pgrep -x httpd")
     guest.run("systemctl restart coxswain-worker")
     guest.await_traffic()
-    equal(guest.run("pgrep -x httpd"), before)
+    equal(guest.count_starts(), 1)
 
 
 def all_returns_after_a_reboot() -> None:
@@ -119,6 +149,7 @@ def all_returns_after_a_reboot() -> None:
     guest.qemu.wait(LONG_S)
     guest.boot()
     guest.await_traffic()
+    equal(guest.count_starts(), 2)
     eventually("it is healthy", lambda: guest.run("sleep 5; coxctl doctor"), LONG_S / 6)
 
 
@@ -126,6 +157,8 @@ def leave_removes_it() -> None:
     guest.run_block(BLOCKS[-1])
     left = guest.run("ps -eo comm=; nft list tables; ip -br a; ls /etc /etc/systemd/system /run; findmnt -lo target")
     equal(re.findall(r"\S*(?:kube|coxswain|containerd|httpd|veth|flannel|cni_)\S*", left), [])
+    contains(guest.run(f"cat {STATE}/volumes/*/index.html"), "started")
+    guest.run("apt purge -y coxswain coxswain-node && ! ls /usr/bin/kubectl")
 
 
 parser = argparse.ArgumentParser(description=__doc__)
@@ -141,6 +174,7 @@ main(
     [
         three_commands_make_a_ready_node,
         the_workload_runs,
+        a_pod_has_a_volume_and_a_host_port,
         pods_outlive_the_service,
         all_returns_after_a_reboot,
         leave_removes_it,

@@ -10,6 +10,10 @@ from node_host import DISKS, NodeHost, PACKAGE, STATE, start_cluster
 # isort: split
 from harness import COXCTL, contains, equal, eventually, main
 from hosts import NETWORK, isolate
+from images import Archive, layer, with_libraries
+from programs import installed, module
+
+METRICS_SERVER, METRICS_VERSION = "sigs.k8s.io/metrics-server", "v0.8.0"
 
 
 def pid_of(program: str) -> str:
@@ -23,6 +27,19 @@ def every_member_reaches_pods_on_another_node() -> None:
         member.call_webhook()
     first.await_doctor()
     first.kubectl("delete", "validatingwebhookconfiguration/hook", "pod/hook", "--now")
+
+
+def stock_metrics_server_trusts_the_kubelets() -> None:
+    archive, files = Archive(), {**with_libraries("true"), "/metrics-server": metrics_server}
+    name = f"registry.k8s.io/metrics-server/metrics-server:{METRICS_VERSION}"
+    archive.add(name, [layer(files)], Entrypoint=["/metrics-server"])
+    for node in *members, worker:
+        node.import_images("metrics", archive)
+    first.kubectl("apply", "-k", metrics_manifests)
+    eventually("all report", lambda: first.kubectl("top", "nodes").count("Mi ") == 4, 180, 3)
+    eventually("a pod has metrics", lambda: first.kubectl("top", "pod", "client"), 60, 3)
+    contains(first.kubectl("get", "--raw", "/api/v1/nodes/n4/proxy/metrics/cadvisor"), 'container="client"')
+    first.kubectl("delete", "-k", metrics_manifests)
 
 
 def a_new_service_works_after_each_loss() -> None:
@@ -43,6 +60,11 @@ def doctor_finds_a_firewall_that_drops_vxlan() -> None:
     first.await_doctor("Allow UDP 8472")
     worker.run("nft", "delete table t")
     first.await_doctor()
+
+
+def services_return_after_a_firewall_reload() -> None:
+    worker.run("nft", "flush ruleset")
+    equal(first.fetch("client", "on-n2"), "on-n2")
 
 
 def an_upgrade_restarts_only_what_has_changed() -> None:
@@ -123,14 +145,18 @@ def the_hosts_runtime_and_another_network_can_be_used() -> None:
     equal(first.run("ctr", "-n", "k8s.io", "containers", "list", "-q"), "")
 
 
+metrics_server = installed(f"{METRICS_SERVER}/cmd/metrics-server", METRICS_VERSION)
+metrics_manifests = module(METRICS_SERVER, METRICS_VERSION) / "manifests/overlays/release"
 isolate()
 *members, worker = start_cluster(members=3, workers=1)
 first, last = members[0], members[-1]
 main(
     [
         every_member_reaches_pods_on_another_node,
+        stock_metrics_server_trusts_the_kubelets,
         a_new_service_works_after_each_loss,
         doctor_finds_a_firewall_that_drops_vxlan,
+        services_return_after_a_firewall_reload,
         an_upgrade_restarts_only_what_has_changed,
         a_worker_follows_its_address,
         workers_follow_a_ca_rotation,

@@ -5,7 +5,7 @@ import pathlib
 import sys
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "nodes"))
-from real_cluster import BUSYBOX, RealCluster, coredns  # noqa: E402
+from real_cluster import BUSYBOX, RealCluster  # noqa: E402
 from cert_manager_parts import HELM  # noqa: E402
 from harness import equal, eventually, kubectl_env, main, run  # noqa: E402
 from hosts import isolate  # noqa: E402
@@ -56,7 +56,6 @@ def its_webhook_converts():
 
 
 program, chart = installed(MODULE + "/cmd/kueue", VERSION), module(MODULE, VERSION) / "charts/kueue"
-coredns()
 isolate()
 c = RealCluster()
 c.join()
