@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <boost/endian/conversion.hpp>
 #include <cstdlib>
 #include <cstring>
 
@@ -47,9 +48,7 @@ struct H2Session::Callbacks {
         const std::int32_t id = frame->stream_id;
         bool is_invalid = frame->type == NGHTTP2_PRIORITY && id == 0;
         if (frame->type == NGHTTP2_HEADERS && nghttp2_session_check_server_session(session)) {
-            // Trailers may have crossed a reset or a GOAWAY.
-            is_invalid = id <= s->last_opened_ && id > s->last_reset_ && !s->going_away_ &&
-                         nghttp2_session_find_stream(session, id) == nullptr;
+            is_invalid = s->is_closed_by_peer(id);
             s->last_opened_ = std::max(s->last_opened_, id);
         }
         if (is_invalid) nghttp2_session_terminate_session(session, NGHTTP2_PROTOCOL_ERROR);
@@ -316,9 +315,33 @@ base::Status H2Session::receive(std::string_view bytes) {
         bytes.remove_prefix(n);
     }
     if (!long_headers_) return feed(bytes);
-    while (!bytes.empty())
-        if (const auto piece = long_headers_->next(&bytes); !piece.empty()) TRY_VOID(feed(piece));
+    while (!bytes.empty()) {
+        const std::string_view piece = long_headers_->next(&bytes);
+        if (long_headers_->at_frame()) check_unreported(piece);
+        if (!piece.empty()) TRY_VOID(feed(piece));
+    }
     return {};
+}
+
+// Errors of RFC 7540, 5.1 and 5.3.1, in frames that nghttp2 drops without a callback.
+void H2Session::check_unreported(std::string_view frame) {
+    const auto stream_at = [frame](std::size_t at) {
+        const auto* bytes = reinterpret_cast<const unsigned char*>(&frame[at]);
+        return static_cast<std::int32_t>(boost::endian::load_big_u32(bytes) & INT32_MAX);
+    };
+    const std::int32_t id = stream_at(5);
+    if (frame[3] == NGHTTP2_DATA && id % 2 == 1 && is_closed_by_peer(id)) {
+        last_reset_ = id;
+        nghttp2_submit_rst_stream(session_, NGHTTP2_FLAG_NONE, id, NGHTTP2_STREAM_CLOSED);
+    } else if (frame[3] == NGHTTP2_PRIORITY && frame.size() >= 13 && stream_at(9) == id) {
+        nghttp2_session_terminate_session(session_, NGHTTP2_PROTOCOL_ERROR);
+    }
+}
+
+// A frame that may have crossed a reset or a GOAWAY is no error.
+bool H2Session::is_closed_by_peer(std::int32_t id) const {
+    return id <= last_opened_ && id > last_reset_ && !going_away_ &&
+           nghttp2_session_find_stream(session_, id) == nullptr;
 }
 
 base::Status H2Session::feed(std::string_view bytes) {

@@ -181,6 +181,8 @@ class H2Session {
     H2Stream* find(std::int32_t id) const;
 
     base::Status feed(std::string_view bytes);
+    void check_unreported(std::string_view frame);
+    bool is_closed_by_peer(std::int32_t id) const;
 
     nghttp2_session* session_ = nullptr;
     std::optional<LongHeaders> long_headers_;  // a server's

@@ -149,6 +149,7 @@ std::optional<std::string> LongHeaders::decode_huffman(std::string_view bytes, s
 }
 
 std::string_view LongHeaders::next(std::string_view* in) {
+    at_frame_ = false;
     if (passes_all_) return std::exchange(*in, {});
     if (gathering_) return gather(in);
     if (!held_.empty()) {
@@ -162,6 +163,7 @@ std::string_view LongHeaders::next(std::string_view* in) {
             return gather(in);
         }
         skip_ = length_of(out_);
+        at_frame_ = true;
         return out_;
     }
     const std::string_view all = *in;
@@ -181,6 +183,9 @@ std::string_view LongHeaders::next(std::string_view* in) {
             if (passed == 0) return gather(in);
             break;
         }
+        constexpr char kDataFrame = 0, kPriorityFrame = 2;
+        if (passed > 0 && (rest[3] == kDataFrame || rest[3] == kPriorityFrame)) break;
+        at_frame_ = at_frame_ || passed == 0;
         skip_ = kHead + length_of(rest);
     }
     in->remove_prefix(passed);

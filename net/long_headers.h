@@ -28,6 +28,8 @@ class LongHeaders {
     // has answered.
     std::unique_ptr<const std::string> take(std::string_view value);
 
+    // Whether the last bytes from next() begin with a frame. Each DATA or PRIORITY frame does.
+    bool at_frame() const { return at_frame_; }
     // A block has begun, and its end has not come.
     bool gathering() const { return gathering_; }
 
@@ -48,6 +50,7 @@ class LongHeaders {
     std::string out_;
     std::vector<std::unique_ptr<const std::string>> values_;
     bool gathering_ = false;
+    bool at_frame_ = false;
     bool passes_all_ = false;
 };
 

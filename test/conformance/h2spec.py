@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Runs h2spec against the API port. Except for KNOWN, it must pass what kube-apiserver (or KUBE_APISERVER) does."""
+"""Runs h2spec against the API port. It must pass what kube-apiserver (or KUBE_APISERVER) does."""
 
 import os
 import pathlib
@@ -14,12 +14,6 @@ from harness import COXSWAIN, SOURCE, run, scratch
 
 MODULE = "github.com/summerwind/h2spec"
 PROGRAM = SOURCE / ".cache/h2spec/h2spec"
-# h2spec tests RFC 7540. Its successor, RFC 9113, lets a server ignore these frames, and nghttp2 does not report them.
-KNOWN = {
-    "http2/5.1 closed: Sends a DATA frame",
-    "http2/5.1 closed: Sends a DATA frame after sending RST_STREAM frame",
-    "http2/5.3.1 Sends PRIORITY frame that depend on itself",
-}
 
 
 def passed_cases(name: str, program: object) -> set[str]:
@@ -40,7 +34,7 @@ def main() -> int:
     wanted = passed_cases("upstream", os.environ.get("KUBE_APISERVER") or upstream.program("kube-apiserver"))
     missed = wanted - passed_cases("ours", COXSWAIN)
     print(*sorted(missed), f"only upstream passes {len(missed)}", sep="\n")
-    return 0 if missed == KNOWN else 1
+    return 1 if missed else 0
 
 
 if __name__ == "__main__":

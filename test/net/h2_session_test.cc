@@ -110,6 +110,25 @@ TEST(H2SessionTest, ManyResetsAreNoReasonToGo) {
     EXPECT_FALSE(client.told_to_go);
 }
 
+TEST(H2SessionTest, RejectsFramesThatNghttp2WouldDrop) {
+    using namespace std::string_literals;
+    const std::string data = "\0\0\1\0\0\0\0\0\1x"s, priority = "\0\0\5\2\0\0\0\0\3\0\0\0\3\1"s;
+    Session server({.server = true});
+    Session client({.server = false});
+    ASSERT_TRUE(client.submit_request(&client.stream, kRequest, false));
+    carry(client, server, 1 << 20);
+    carry(server, client, 1 << 20);
+    client.reset_stream(&client.stream, NGHTTP2_CANCEL);
+    std::string in, out;
+    client.produce(&in, 1 << 20);
+    ASSERT_TRUE(server.receive(in + data + data));
+    server.produce(&out, 1 << 20);
+    EXPECT_EQ(out, "\0\0\4\3\0\0\0\0\1\0\0\0\5"s) << "one RST_STREAM with STREAM_CLOSED";
+    ASSERT_TRUE(server.receive(priority));
+    carry(server, client, 1 << 20);
+    EXPECT_TRUE(client.told_to_go);
+}
+
 // An answer to a client that opens no window would be kept for ever.
 TEST(H2SessionTest, AnAnswerThatThePeerDoesNotTakeIsGivenUp) {
     using std::chrono::seconds;
