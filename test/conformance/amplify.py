@@ -18,7 +18,7 @@ def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("pattern", nargs="?", default="", help="Run only the trials whose names match.")
     parser.add_argument("--scale", type=float, default=1, help="Multiply all sizes.")
-    parser.add_argument("--minutes", type=float, help="Instead, run random pairs of objects for this long.")
+    parser.add_argument("--minutes", type=float, help="Instead, run random pairs of objects for this much CPU time.")
     parser.add_argument("--seed", type=int, default=1, help="Of the first random pair.")
     options = parser.parse_args()
     plane, ran, failed = Plane("--set=node-grace-seconds: 86400"), 0, 0
@@ -26,13 +26,15 @@ def main() -> int:
     if options.minutes is None:
         trials = itertools.chain(headers.trials(plane), responses.trials(plane), objects.trials(plane))
     else:
-        end = time.monotonic() + 60 * options.minutes
-        trials = itertools.takewhile(lambda _: time.monotonic() < end, random_objects.trials(plane, options.seed))
+        trials = random_objects.trials(plane, options.seed)
     for name, trial in trials:
         if re.search(options.pattern, name):
             faults = plane.faults(trial, options.scale)
             print(f"{name}: {'; '.join(faults) or 'ok'}", flush=True)
             ran, failed = ran + 1, failed + bool(faults)
+        minutes = (time.process_time() + sum(cost.seconds for cost in plane.usage().values())) / 60
+        if options.minutes is not None and minutes >= options.minutes:
+            break
     plane.cluster.check_logs()
     print(f"{ran} trials, {failed} amplify")
     return 1 if failed or not ran else 0

@@ -94,8 +94,13 @@ class Plane:
         ]
         if out or not is_timed or all(cost.seconds < NOTABLE_SECONDS for cost in large.values()):
             return out
+        small = self.measure(trial, share / 8)[1]
+        limits = {name: max(NOTABLE_SECONDS, MAX_RATIO * cost.seconds) for name, cost in small.items()}
+        slow = [name for name, cost in large.items() if cost.seconds > limits[name]]
+        # The server's background work may have fallen into the first measurement.
+        again = self.measure(trial, share)[1] if slow else {}
         return [
-            f"{size} bytes take {large[name].seconds:.2f} s in the {name}, and an eighth {small.seconds:.2f} s"
-            for name, small in self.measure(trial, share / 8)[1].items()
-            if large[name].seconds > max(NOTABLE_SECONDS, MAX_RATIO * small.seconds)
+            f"{size} bytes take {again[name].seconds:.2f} s in the {name}, and an eighth {small[name].seconds:.2f} s"
+            for name in slow
+            if again[name].seconds > limits[name]
         ]
