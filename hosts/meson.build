@@ -24,6 +24,7 @@ sources += files(
   'lifecycle/backup/staged_restore.cc', 'lifecycle/backup/uploader.cc', 'lifecycle/backup/remote_snapshots.cc',
   'lifecycle/doctor/api_facts.cc', 'lifecycle/doctor/diagnose.cc', 'lifecycle/doctor/gather.cc', 'lifecycle/doctor/output.cc',
   'lifecycle/spec/plan.cc', 'lifecycle/spec/rollout.cc', 'lifecycle/vip.cc', 'lifecycle/haproxy_sync.cc',
+  'lifecycle/engine/joint_change.cc',
   'lifecycle/engine/operation.cc', 'lifecycle/engine/rolling_change.cc', 'lifecycle/agent/follower.cc',
   'lifecycle/spec/convergence.cc', 'lifecycle/spec/setting_classes.cc', 'lifecycle/network_probes.cc',
   'lifecycle/doctor/diagnose_hosts.cc', 'lifecycle/doctor/diagnose_api.cc', 'lifecycle/backup/snapshot_objects.cc',

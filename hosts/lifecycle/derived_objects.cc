@@ -2,6 +2,7 @@
 
 #include <fnmatch.h>
 #include <algorithm>
+#include <boost/algorithm/string/erase.hpp>
 #include <boost/json.hpp>
 
 #include "api/codec/quote.h"
@@ -115,10 +116,28 @@ void move_api_name(const std::string& from, const std::string& to,
     std::erase(*names, "");
 }
 
+base::Status withdraw_revoked_cas(const ApiEndpoint& api, const hosts::Keyring& keyring) {
+    const auto map = api.call("GET", kAuthenticationConfig);
+    if (!map) return map.error().code == base::Code::kNotFound ? base::Status() : map.error();
+    json::value config = *map;
+    for (const std::string field : {"client-ca-file", kFrontProxyCas}) {
+        std::string bundle = string_at(config, "/data/" + field);
+        if (bundle.empty()) continue;
+        for (const auto* cas : {&keyring.masters, &keyring.users, &keyring.front_proxy})
+            for (const auto& ca : *cas)
+                if (ca.is_revoked) boost::erase_all(bundle, ca.pair.certificate);
+        config.at("data").at(field) = bundle;
+    }
+    if (config != *map) TRY_VOID(api.call("PUT", kAuthenticationConfig, config));
+    return {};
+}
+
 base::Status reconcile_derived_objects(const MasterHost& host) {
     // Short, because a shutdown waits for it.
     const ApiEndpoint api{host.api_url(), host.api_tls(), base::Millis(5000)};
     TRY(const Spec settings, host.settings());
+    TRY(const hosts::Keyring keyring, host.files().open_keyring());
+    TRY_VOID(withdraw_revoked_cas(api, keyring));
     if (settings.contains(kPodNetworkKey)) TRY_VOID(publish_profile(host));
     TRY_VOID(update_kubeadm_config(host));
     if (const std::string pods = setting_of(settings, "cluster-cidr"); !pods.empty())
@@ -129,7 +148,6 @@ base::Status reconcile_derived_objects(const MasterHost& host) {
     if (settings.contains("tls-sni-cert-key") ||
         (!certificate.empty() && certificate != host.files().path("apiserver.pem")))
         return {};
-    TRY(const hosts::Keyring keyring, host.files().open_keyring());
     TRY(const auto valid, endpoint_hosts(host, keyring, setting_of(settings, "vip"), api.timeout));
     const std::string url = host.identity(keyring).api_url;
     TRY(const auto endpoint, net::Endpoint::parse(url));

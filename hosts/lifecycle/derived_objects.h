@@ -1,6 +1,6 @@
 #pragma once
-// The ConfigMaps that repeat the endpoint and the settings for workers: kubeadm-config, kube-proxy
-// and cluster-info. In a kubeadm cluster, `kubeadm upgrade apply` maintains them.
+// The ConfigMaps that repeat the endpoint, the settings and the CAs for other programs:
+// kubeadm-config, kube-proxy, cluster-info and extension-apiserver-authentication.
 // Blocking; any thread.
 
 #include "hosts/lifecycle/host_api.h"
@@ -12,6 +12,12 @@ namespace tools {
 base::Status reconcile_derived_objects(const MasterHost& host);
 // Replaces the host `from` in Keyring::names, or removes it if `to` is empty. Pure.
 void move_api_name(const std::string& from, const std::string& to, std::vector<std::string>* names);
+
+inline constexpr const char* kAuthenticationConfig =
+    "/api/v1/namespaces/kube-system/configmaps/extension-apiserver-authentication";
+inline constexpr const char* kFrontProxyCas = "requestheader-client-ca-file";
+// Aggregated API servers trust the CAs in that ConfigMap, to which API servers only add.
+base::Status withdraw_revoked_cas(const ApiEndpoint& api, const hosts::Keyring& keyring);
 
 // Sets kubernetesVersion to the emulated one, and the subnets to those that config.yaml sets. Other
 // fields stay. Does nothing without the ConfigMap. InvalidArgument if it is malformed.

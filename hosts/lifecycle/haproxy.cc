@@ -9,6 +9,7 @@
 #include <sstream>
 #include <utility>
 
+#include "base/duration.h"
 #include "base/bytes.h"
 #include "base/file.h"
 #include "base/sha256.h"
@@ -386,6 +387,14 @@ std::string keepalived_config(const KeepalivedOptions& options) {
     return fmt::format(kKeepalived, arg("port", kAlivePort), arg("interface", options.interface),
                        arg("priority", options.priority), arg("address", options.address),
                        arg("router_id", options.router_id), arg("on_arrival", notify));
+}
+
+base::Result<std::chrono::milliseconds> parse_patience(const char* flag,
+                                                       const std::string& text) {
+    TRY(const auto patience, base::parse_duration(flag, text));
+    if (patience.count() < 30)
+        return base::invalid_argument(std::string(flag) + " must be at least 30ms");
+    return patience;
 }
 
 }  // namespace tools

@@ -43,6 +43,10 @@ struct HaproxyOptions {
     std::string source;  // the IP address from which HAProxy connects; "": any
 };
 
+// HaproxyOptions::patience. InvalidArgument names `flag`.
+base::Result<std::chrono::milliseconds> parse_patience(const char* flag,
+                                                       const std::string& text);
+
 // `bind`, `patience`, `balancers` and `user` of a haproxy.cfg that any release generated; the rest
 // stays as in `defaults`. InvalidArgument for another file.
 base::Result<HaproxyOptions> read_haproxy_options(const std::string& text, HaproxyOptions defaults);

@@ -23,6 +23,7 @@
 #include "hosts/lifecycle/remove_tree.h"
 #include "hosts/lifecycle/settings.h"
 #include "hosts/lifecycle/spec/convergence.h"
+#include "hosts/lifecycle/spec/trial.h"
 #include "hosts/lifecycle/systemd_unit.h"
 #include "hosts/lifecycle/vip.h"
 #include "kvstore/admin/known_peers.h"
@@ -289,6 +290,9 @@ base::Status MasterHost::write(const hosts::Keyring& keyring, const std::string&
 // Its operator may have written more into it: everything else stays as it is.
 base::Status MasterHost::set_lines(
     const std::vector<std::pair<std::string, std::string>>& lines) const {
+    // Or the end of a trial would undo these lines.
+    TRY_VOID(ConfigTrial(options_.directory).revert("the node's role or address has changed"));
+    TRY_VOID(ConfigTrial(options_.directory).confirm());  // it was no failure
     TRY(const std::string before, base::read_file(config_file()));
     std::string text;
     for (std::size_t at = 0; at < before.size();) {

@@ -9,8 +9,10 @@
 #include "base/file.h"
 #include "base/random.h"
 #include "base/seal.h"
+#include "hosts/lifecycle/backup/restore_in_place.h"
 #include "hosts/lifecycle/backup/staged_restore.h"
 #include "hosts/lifecycle/doctor/doctor.h"
+#include "hosts/lifecycle/engine/joint_change.h"
 #include "hosts/lifecycle/host_store.h"
 #include "hosts/lifecycle/live_cluster.h"
 #include "hosts/lifecycle/progress.h"
@@ -69,6 +71,9 @@ base::Status make_data(const MasterHost& host, const std::string& file) {
 base::Status start_and_tell(const MasterHost& host, const RecoveryOptions& flags) {
     TRY_VOID(host.start());
     TRY_VOID(host.wait_ready(kReadyTimeout));
+    // The data may have the record of a restore into the old cluster.
+    if (read_stored_spec(host).value_or(StoredSpec()).unfinished.contains(kRestoreCommand))
+        (void)drop_record(host, kRestoreCommand);
     say("ready: {}", host.api_url());
     if (!host.settings().value_or(Spec()).contains("vip"))
         say("update the load balancers with coxctl haproxy-config --from haproxy.cfg: now, so that "

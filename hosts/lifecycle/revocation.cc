@@ -1,14 +1,17 @@
 #include "hosts/lifecycle/revocation.h"
 
-#include <boost/algorithm/string/erase.hpp>
 #include <boost/json.hpp>
 
+#include "base/bytes.h"
 #include "base/file.h"
 #include "base/random.h"
 #include "base/seal.h"
+#include "base/sha256.h"
 #include "client/kubeconfig.h"
 #include "hosts/key_handover.h"
 #include "hosts/lifecycle/credentials.h"
+#include "hosts/lifecycle/derived_objects.h"
+#include "hosts/lifecycle/engine/joint_change.h"
 #include "hosts/lifecycle/host_api.h"
 #include "hosts/lifecycle/host_store.h"
 #include "hosts/lifecycle/http_call.h"
@@ -27,9 +30,6 @@ namespace {
 constexpr base::Millis kApplyTimeout{90'000};
 // Listeners check their files every two seconds, on a tick of up to one second.
 constexpr base::Millis kListenersReload{3000};
-constexpr const char* kAuthenticationConfig =
-    "/api/v1/namespaces/kube-system/configmaps/extension-apiserver-authentication";
-constexpr const char* kFrontProxyCas = "requestheader-client-ca-file";
 
 struct MemberKeyring {
     pb::Member member;
@@ -145,30 +145,30 @@ base::Status check_no_workers(const MasterHost& host) {
                        "read coxctl runbook worker-credentials, then add --force");
 }
 
-// Null in a dry run, which only prints the `plan`.
-base::Result<std::unique_ptr<ClusterLock>> lock_for_restart(const MasterHost& host,
-                                                            const RollingOptions& options,
-                                                            const std::string& plan) {
-    if (!options.force) TRY_VOID(check_no_workers(host));
-    if (!options.dry_run)
-        return ClusterLock::acquire(host, {{host.name(), host.client_url()}}, "coxctl revoke");
-    fmt::print("{}restart all members without the old CAs\n", plan);
-    return std::unique_ptr<ClusterLock>();
+base::Result<std::string> cluster_key_digest(const MasterHost& host) {
+    TRY(const std::string key, host.files().cluster_key());
+    return base::hex_encode(base::sha256(key));
 }
 
-// Aggregated API servers trust the CAs in this ConfigMap, to which API servers only add.
-base::Status withdraw_published_cas(const MasterHost& host, const hosts::Keyring& keyring) {
-    TRY(json::value config, call_api(host, "GET", kAuthenticationConfig));
-    for (const std::string field : {"client-ca-file", kFrontProxyCas}) {
-        std::string bundle = string_at(config, "/data/" + field);
-        if (bundle.empty()) continue;
-        for (const auto* cas : {&keyring.masters, &keyring.users, &keyring.front_proxy})
-            for (const auto& ca : *cas)
-                if (ca.is_revoked) boost::erase_all(bundle, ca.pair.certificate);
-        config.at("data").at(field) = bundle;
-    }
-    TRY_VOID(call_api(host, "PUT", kAuthenticationConfig, config));
-    return {};
+// `commit` ends with distrust_old_cas(). The record is cluster_key_digest(), followed by `lost`.
+base::Status run_revocation(const MasterHost& host, JointChange change,
+                            const std::vector<std::string>& lost, const RollingOptions& options,
+                            const std::function<base::Status(const KeyringChange&)>& commit) {
+    TRY_VOID(host.check_not_standby());
+    std::unique_ptr<KeyringChange> members;
+    TRY(const std::string digest, cluster_key_digest(host));
+    change.record = std::vector{digest};
+    std::ranges::copy(lost, std::back_inserter(*change.record));
+    change.restarts_members = true;
+    change.plan = [&, own = change.plan]() -> base::Result<std::string> {
+        TRY(const auto found, KeyringChange::begin(host, true, lost));
+        members = std::make_unique<KeyringChange>(found);
+        TRY(const std::string text, own());
+        if (!options.force) TRY_VOID(check_no_workers(host));
+        return text + "restart all members without the old CAs\n";
+    };
+    change.commit = [&] { return commit(*members); };
+    return run_joint_change(host, change, options);
 }
 
 // Every member must already have certificates of the newest CAs.
@@ -185,19 +185,30 @@ base::Status distrust_old_cas(const MasterHost& host, const KeyringChange& chang
         return {};
     }));
     TRY_VOID(host.wait_ready(kApplyTimeout));
-    return retry_for(kApplyTimeout, [&] { return withdraw_published_cas(host, keyring); });
+    return retry_for(kApplyTimeout, [&] {
+        return withdraw_revoked_cas({host.api_url(), host.api_tls()}, keyring);
+    });
 }
 
-base::Status remove_lost_members(const MasterHost& host, const std::vector<std::string>& lost) {
+base::Result<std::string> plan_new_keys(const MasterHost& host,
+                                        const std::vector<std::string>& lost) {
     TRY(const Target store, host_target(host));
     TRY(const auto list, members_of(store));
+    std::string plan;
     for (const auto& name : lost) {
         if (name == host.name())
             return base::invalid_argument(name + " is this node; run the command on another one");
         if (std::ranges::count(list.members(), name, &pb::Member::name) == 0)
             return base::not_found("the cluster has no member " + name +
                                    "; if it is already removed, run coxctl revoke keys");
+        plan += "remove member " + name + "\n";
     }
+    return plan + "delete all join tokens, and replace cluster.key, the CAs and the other keys\n";
+}
+
+base::Status remove_lost_members(const MasterHost& host, const std::vector<std::string>& lost) {
+    TRY(const Target store, host_target(host));
+    TRY(const auto list, members_of(store));
     for (const auto& member : list.members()) {
         if (std::ranges::count(lost, member.name()) == 0) continue;
         TRY_VOID(
@@ -236,6 +247,21 @@ base::Status discard_front_proxy_ca(const MasterHost& host) {
     return {};
 }
 
+base::Status retire_old_keys(const MasterHost& host, const KeyringChange& change,
+                             const hosts::Keyring& keyring) {
+    say("all members have new keys. Back up the new {}; earlier snapshots need the earlier one",
+        host.files().path("cluster.key"));
+    TRY_VOID(retry_for(kApplyTimeout, [&] { return discard_front_proxy_ca(host); }));
+    TRY_VOID(distrust_old_cas(host, change, keyring));
+    TRY_VOID(retry_for(kApplyTimeout, [&] { return delete_all_tokens(host); }));
+    if (keyring.secrets.mode == hosts::SecretKeys::Mode::kEncrypting)
+        TRY_VOID(run_secrets_change(host.files().directory(), SecretsChange::kEnable));
+    if (!keyring.external_cas.empty() || (keyring.is_adopted && keyring.front_proxy.empty()))
+        say("warning: the certificates of an external CA stay valid until you replace that CA");
+    say("revoked the old keys; {} has a valid certificate", host.files().kubeconfig());
+    return {};
+}
+
 }  // namespace
 
 base::Status revoke_kubeconfig(const MasterHost& host, const std::string& file) {
@@ -270,40 +296,52 @@ base::Status revoke_user(const MasterHost& host, const std::string& user) {
 }
 
 base::Status revoke_old_cas(const MasterHost& host, const RollingOptions& options) {
-    TRY(const auto change, KeyringChange::begin(host, true));
-    TRY(const hosts::Keyring before, host.files().open_keyring());
-    if (before.masters.size() < 2 && before.users.size() < 2)
+    const auto plan = [&]() -> base::Result<std::string> {
+        TRY(const hosts::Keyring before, host.files().open_keyring());
+        if (before.masters.size() > 1 || before.users.size() > 1) return "";
         return base::not_found("there is no old CA; run coxctl certs renew --authority first");
-    TRY(const auto lock, lock_for_restart(host, options, ""));
-    if (!lock) return {};
-    TRY(const auto keyring, change.settle());
-    TRY_VOID(distrust_old_cas(host, change, keyring));
-    say("revoked the old CAs; {} has a valid certificate", host.files().kubeconfig());
-    return {};
+    };
+    const auto commit = [&](const KeyringChange& change) -> base::Status {
+        TRY(const auto keyring, change.settle());
+        TRY_VOID(distrust_old_cas(host, change, keyring));
+        say("revoked the old CAs; {} has a valid certificate", host.files().kubeconfig());
+        return {};
+    };
+    return run_revocation(host, {.command = kRevokeCasCommand, .plan = plan}, {}, options, commit);
 }
 
 base::Status revoke_keys(const MasterHost& host, const std::vector<std::string>& lost,
                          const RollingOptions& options) {
-    TRY(const auto change, KeyringChange::begin(host, true, lost));
-    std::string plan;
-    for (const std::string& name : lost)
-        plan += "remove member " + name + "\n";
-    plan += "delete all join tokens, and replace cluster.key, the CAs and the other keys\n";
-    TRY(const auto lock, lock_for_restart(host, options, plan));
-    if (!lock) return {};
-    TRY_VOID(remove_lost_members(host, lost));
-    TRY(const auto keyring, replace_keys(host, change));
-    say("all members have new keys. Back up the new {}; earlier snapshots need the earlier one",
-        host.files().path("cluster.key"));
-    TRY_VOID(retry_for(kApplyTimeout, [&] { return discard_front_proxy_ca(host); }));
-    TRY_VOID(distrust_old_cas(host, change, keyring));
-    TRY_VOID(retry_for(kApplyTimeout, [&] { return delete_all_tokens(host); }));
-    if (keyring.secrets.mode == hosts::SecretKeys::Mode::kEncrypting)
-        TRY_VOID(run_secrets_change(host.files().directory(), SecretsChange::kEnable));
-    if (!keyring.external_cas.empty() || (keyring.is_adopted && keyring.front_proxy.empty()))
-        say("warning: the certificates of an external CA stay valid until you replace that CA");
-    say("revoked the old keys; {} has a valid certificate", host.files().kubeconfig());
-    return {};
+    const auto plan = [&] { return plan_new_keys(host, lost); };
+    const auto commit = [&](const KeyringChange& change) -> base::Status {
+        TRY_VOID(remove_lost_members(host, lost));
+        TRY(const auto keyring, replace_keys(host, change));
+        return retire_old_keys(host, change, keyring);
+    };
+    return run_revocation(host, {.command = kRevokeKeysCommand, .plan = plan}, lost, options,
+                          commit);
+}
+
+base::Status resume_revoke_keys(const MasterHost& host, const std::vector<std::string>& record,
+                                const RollingOptions& options) {
+    TRY(const std::string digest, cluster_key_digest(host));
+    if (digest != record.front()) {
+        const auto plan = [] { return base::Result<std::string>(""); };
+        const auto commit = [&](const KeyringChange& change) -> base::Status {
+            TRY(const auto keyring, change.settle());
+            return retire_old_keys(host, change, keyring);
+        };
+        return run_revocation(host, {.command = kRevokeKeysCommand, .plan = plan}, {}, options,
+                              commit);
+    }
+    TRY(const auto nodes, list_nodes(host, host.client_url(), base::Millis(5000)));
+    for (const ClusterNode& node : nodes)
+        if (std::ranges::count(record, node.name) > 0)
+            return base::invalid_argument(
+                fmt::format("{0} is still a member; run coxctl revoke node {0}, or coxctl revoke "
+                            "keys if that is a new host",
+                            node.name));
+    return revoke_keys(host, {}, options);
 }
 
 }  // namespace tools

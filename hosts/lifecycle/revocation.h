@@ -17,12 +17,16 @@ base::Status revoke_user(const MasterHost& host, const std::string& user);
 
 // The next two need every remaining member, and restart them all. Unless `force` is set, they fail
 // with FailedPrecondition if the cluster has worker nodes, whose certificates may stop working.
-// They hold the ClusterLock.
+inline constexpr const char* kRevokeCasCommand = "coxctl revoke old-cas";
+inline constexpr const char* kRevokeKeysCommand = "coxctl revoke keys";
 
 // Stops trusting all CAs but the newest.
 base::Status revoke_old_cas(const MasterHost& host, const RollingOptions& options);
 // Removes the members in `lost`, and replaces every key that a control-plane node's disk holds.
 base::Status revoke_keys(const MasterHost& host, const std::vector<std::string>& lost,
                          const RollingOptions& options);
+// Completes that from its record, which is not empty. It replaces no key a second time.
+base::Status resume_revoke_keys(const MasterHost& host, const std::vector<std::string>& record,
+                                const RollingOptions& options);
 
 }  // namespace tools

@@ -32,6 +32,9 @@ enum class SecretsChange : std::uint8_t {
     kDisable,  // rewrites in plaintext
 };
 
+// The preconditions of change_secrets(), which checks them too.
+base::Status check_secrets_change(const SecretsCluster& cluster, SecretsChange change,
+                                  hosts::SecretKeys::Mode mode);
 // Aborted if the keyring changes meanwhile. Values that the keyring's keys did not encrypt are left
 // alone and reported. DataLoss, after all others are rewritten, if a value is corrupt.
 base::Status change_secrets(const SecretsCluster& cluster, SecretsChange change);

@@ -5,6 +5,7 @@
 #include <boost/json.hpp>
 #include <future>
 
+#include "hosts/lifecycle/engine/joint_change.h"
 #include "hosts/lifecycle/host_store.h"
 #include "hosts/lifecycle/http_call.h"
 #include "hosts/lifecycle/progress.h"
@@ -109,6 +110,28 @@ base::Status run_secrets_change(const std::string& directory, SecretsChange chan
     say("done: the cluster's keys encrypt no Secret. Before a rollback, keep all members and "
         "standbys running for five more seconds, so that they update their keyring files");
     return {};
+}
+
+base::Status run_secrets_command(const std::string& directory, const std::string& verb,
+                                 const RollingOptions& options) {
+    TRY(const MasterHost host, MasterHost::open(directory));
+    TRY(const SecretsCluster cluster, open_secrets_cluster(directory));
+    const SecretsChange kind = verb == "disable"  ? SecretsChange::kDisable
+                               : verb == "rotate" ? SecretsChange::kRotate
+                                                  : SecretsChange::kEnable;
+    JointChange change{kSecretsCommand, std::vector{verb}};
+    change.plan = [&]() -> base::Result<std::string> {
+        TRY(const hosts::SecretKeys keys, read_secret_keys(cluster));
+        TRY_VOID(check_secrets_change(cluster, kind, keys.mode));
+        const bool keeps_key =
+            kind == SecretsChange::kEnable && keys.mode == hosts::SecretKeys::Mode::kEncrypting;
+        return fmt::format("store all Secrets {}\ncompact the history\n",
+                           kind == SecretsChange::kDisable ? "in plaintext"
+                           : keeps_key                     ? "with the current key"
+                                                           : "with a new key");
+    };
+    change.commit = [&] { return run_secrets_change(directory, kind); };
+    return run_joint_change(host, change, options);
 }
 
 base::Status print_secrets_status(const std::string& directory, bool json) {

@@ -3,11 +3,16 @@
 
 #include <string>
 
+#include "hosts/lifecycle/engine/rolling_change.h"
 #include "hosts/lifecycle/secret_rotation.h"
 
 namespace tools {
 
-// Prints its progress to standard error.
+inline constexpr const char* kSecretsCommand = "coxctl secrets";
+// `verb` is enable, rotate or disable. Prints its progress to standard error.
+base::Status run_secrets_command(const std::string& directory, const std::string& verb,
+                                 const RollingOptions& options);
+// The same within another operation.
 base::Status run_secrets_change(const std::string& directory, SecretsChange change);
 base::Status print_secrets_status(const std::string& directory, bool json);
 // Prints the cluster's keys as an EncryptionConfiguration.

@@ -145,11 +145,16 @@ class BalancerProcess {
     int reload_signal_;
 };
 
-base::Result<std::string> vip_haproxy_config(const MasterHost& host, const std::string& vip) {
+base::Result<std::string> vip_haproxy_config(const MasterHost& host, const Spec& settings) {
+    const std::string vip = setting_of(settings, "vip"),
+                      patience = setting_of(settings, "vip-patience");
     TRY(const auto api, net::Endpoint::parse(host.api_url()));
     HaproxyOptions options{.bind = net::Endpoint{vip, api.port}.to_string(),
                            .user = default_haproxy_user(),
                            .source = hosts::canonical_ip(api.host)};
+    if (!patience.empty()) {
+        TRY(options.patience, parse_patience("vip-patience", patience));
+    }
     TRY_VOID(add_backends(host, base::Millis(500), &options));
     if (std::ranges::count(options.masters, host.name(), &NamedHost::name) == 0)
         return base::unavailable("this node is not a voting member");
@@ -180,7 +185,7 @@ class VipService {
         TRY(const Spec settings, host.settings());
         if (setting_of(settings, "vip").empty()) return stop();
         TRY(const VipSetup setup, vip_setup(settings));
-        auto config = vip_haproxy_config(host, setting_of(settings, "vip"));
+        auto config = vip_haproxy_config(host, settings);
         if (auto last = base::read_file(haproxy_.path("config")); last && !config)
             config = std::move(last);
         if (!config) return config.error();

@@ -123,6 +123,44 @@ def a_killed_rollout_continues() -> None:
     a.is_healthy()
 
 
+def key_changes_share_the_lock_and_resume_on_another_node() -> None:
+    commands = ("secrets", "rotate"), ("certs", "renew", "--authority"), ("leave",)
+    keyring = (a.dir / "keyring").read_bytes()
+    for command, plan in zip(commands, ("with a new key", "create new CAs", "remove member"), strict=True):
+        contains(a.coxctl(*command, "--dry-run"), plan)
+    equal((a.dir / "keyring").read_bytes(), keyring)
+    a.coxctl("put", "/coxswain/lock", "another command")
+    for process in [b.in_background(*command) for command in commands]:
+        contains(process.communicate()[0], "another command is running")
+    a.coxctl("del", "/coxswain/lock")
+    old_ca = (a.dir / "ca.crt").read_text()
+    a.run_until("revoke", "keys", line="all members have new keys").kill()
+    b.names(rollout="coxctl revoke keys")
+    b.fails("rollout", "undo", reason="cannot be undone")
+    b.fails(*commands[1], reason="has not finished")
+    key = (a.dir / "cluster.key").read_text()
+    a.kubectl("create", "--raw=/api/v1/nodes", "-f-", stdin='{"metadata": {"name": "n"}}')
+    b.fails("rollout", "resume", reason="add --force")
+    a.kubectl("delete", "node", "n")
+    equal(sorted(p.wait() for p in [node.in_background("rollout", "resume") for node in (b, c)]), [0, 1])
+    equal((a.dir / "cluster.key").read_text(), key)
+    a.is_healthy()
+    published = "-n=kube-system", "configmap/extension-apiserver-authentication"
+    a.kubectl("patch", *published, "-p", json.dumps({"data": {"client-ca-file": old_ca}}))
+    eventually("it is withdrawn", lambda: old_ca.split()[3] not in a.kubectl("get", *published, "-o=json"), 150, 2)
+
+
+def doctor_names_an_issuer_that_was_removed_by_force() -> None:
+    token, spec = a.kubectl("create", "token", "default"), spec_with("service-account-issuer: [https://new.test]")
+    a.coxctl("config", "apply", "--force", spec)
+    [issuer] = (f["subject"] for f in a.findings() if f["check"] == "tokens")
+    spec.write_text(spec.read_text().replace("new.test", "new.test, " + issuer))
+    a.coxctl("config", "apply", spec)
+    a.is_healthy()
+    review = json.dumps({"spec": {"token": token.strip()}})
+    contains(a.kubectl("create", "--raw=/apis/authentication.k8s.io/v1/tokenreviews", "-f-", stdin=review), ":default")
+
+
 def a_node_that_starts_but_is_unhealthy_rolls_back() -> None:
     before = state()
     spec = spec_with(f"oidc-issuer-url: https://127.0.0.1:{free_port()}\noidc-client-id: k8s")
@@ -226,6 +264,8 @@ def encryption_rolls_out_in_steps_that_can_be_undone() -> None:
 LONG = [
     encryption_rolls_out_in_steps_that_can_be_undone,
     a_killed_rollout_continues,
+    key_changes_share_the_lock_and_resume_on_another_node,
+    doctor_names_an_issuer_that_was_removed_by_force,
     a_node_that_starts_but_is_unhealthy_rolls_back,
     a_second_run_does_not_accept_the_fault_of_the_first,
     an_unconfirmed_node_rolls_back_by_itself,

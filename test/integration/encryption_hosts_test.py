@@ -167,6 +167,7 @@ def a_rotation_survives_a_kill_of_the_command_and_the_server():
     a.check_secrets()
     a.snapshot()
     (root / "snapshot.db").rename(root / "interrupted.db")
+    contains(a.coxctl("rollout", "resume", errors=True), "processed 71 of 71 Secrets")
 
 
 def another_member_uses_the_new_key_at_once():

@@ -92,7 +92,7 @@ def a_member_that_misses_the_commit_serves_nothing_until_a_second_run() -> None:
     with a.in_background("start"):
         b.names("--timeout=3s", restore="a has prepared a restore", isolated="a runs")
         equal(a.kubectl("get", "--raw=/api/v1/secrets", "--request-timeout=1s", check=False)[0], 1)
-        contains(b.coxctl(*RESTORE, BACKUP, errors=True), "this run completes it")
+        contains(c.coxctl("rollout", "resume", errors=True), "this run completes it")
     secrets_are("before")
     a.is_healthy()
 
@@ -120,11 +120,43 @@ def a_second_run_after_the_commit_keeps_newer_writes() -> None:
     command.kill()
     eventually("it has restored", lambda: "before-the-restore" not in a.kubectl("get", "configmaps"))
     eventually("the members serve", lambda: a.kubectl("create", "configmap", "after-the-restore"))
-    a.coxctl(*RESTORE, BACKUP)
+    b.names(rollout="coxctl restore --in-place")
+    b.fails("rollout", "undo", reason="the restore is committed")
+    c.coxctl("leave")
+    c.join(a)
+    contains(b.coxctl(*RESTORE, BACKUP, errors=True), ".db on a")
     a.kubectl("get", "configmap", "after-the-restore")
+    a.is_healthy()
+
+
+def another_node_ends_a_restore_that_was_killed_before_its_commit() -> None:
+    for verb, code in ("undo", 0), ("resume", 1):
+        a.run_until(*RESTORE, BACKUP, line="preparing the data on b").kill()
+        b.names(rollout="coxctl restore --in-place")
+        equal(b.coxctl("rollout", verb, check=False)[0], code)
+        secrets_are("after")
+        a.is_healthy()
+
+
+def a_standby_catches_up_with_the_specification() -> None:
+    standby.coxctl("stop")
+    (ROOT / "spec.yaml").write_text(a.coxctl("config", "get") + "event-ttl: 7h\n")
+    a.coxctl("config", "apply", ROOT / "spec.yaml")
+    equal(standby.coxctl("start", errors=True), "spare is replicating the cluster as a standby\n")
+    contains(standby.config.read_text(), "7h")
+    a.is_healthy()
+
+
+def the_saved_data_restores_without_the_record() -> None:
+    new = Node("new", 16)
+    new.create("restore", next(b.state.glob("before-restore-*.db")), "--cluster-key", b.dir / "cluster.key")
+    new.is_healthy()
+    new.coxctl("stop")
 
 
 LONG = [
+    the_saved_data_restores_without_the_record,
+    a_standby_catches_up_with_the_specification,
     a_second_run_after_the_commit_keeps_newer_writes,
     a_member_that_misses_the_commit_serves_nothing_until_a_second_run,
     writes_after_an_interruption_are_saved_too,
@@ -135,6 +167,7 @@ main(
         it_restores_objects_but_not_keys_and_can_be_undone,
         a_restored_member_with_an_empty_disk_is_repaired,
         doctor_names_a_member_that_waits_for_a_database,
+        another_node_ends_a_restore_that_was_killed_before_its_commit,
         *(LONG if "--long" in sys.argv else []),
     ]
 )

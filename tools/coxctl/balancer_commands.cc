@@ -72,10 +72,8 @@ base::Result<HaproxyOptions> chosen_haproxy_options() {
         TRY(options.balancers, balancers());
     }
     if (!flags.patience.empty()) {
-        TRY(options.patience, base::parse_duration("--patience", flags.patience));
+        TRY(options.patience, parse_patience("--patience", flags.patience));
     }
-    if (options.patience < std::chrono::milliseconds(30))
-        return base::invalid_argument("--patience must be at least 30ms");
     TRY_VOID(check_word("--bind", options.bind, "-_.:,[]*@/"));
     if (!options.user.empty()) TRY_VOID(check_word("--user", options.user, "-_."));
     for (const auto& balancer : options.balancers) {

@@ -13,9 +13,11 @@
 #include "base/file.h"
 #include "client/kubeconfig.h"
 #include "hosts/api_names.h"
+#include "hosts/lifecycle/engine/joint_change.h"
 #include "hosts/lifecycle/host_store.h"
 #include "hosts/lifecycle/http_call.h"
 #include "hosts/lifecycle/node_token.h"
+#include "hosts/lifecycle/revocation.h"
 #include "hosts/lifecycle/runbook.h"
 #include "hosts/lifecycle/secrets.h"
 #include "hosts/lifecycle/shell.h"
@@ -40,6 +42,7 @@ struct Flags {
     std::vector<std::string> removed_names;
     std::string external_ca;
     bool drops_cas = false;
+    bool dry_run = false;
     std::string replaces;
     bool standby = false;
     bool node = false;
@@ -229,10 +232,31 @@ base::Status certs_renew() {
                          !flags.removed_names.empty() || !flags.external_ca.empty();
     hosts::Keyring keyring;
     if (for_all) {
-        TRY(keyring, change_keyring(host, change));
+        JointChange joint{"coxctl certs renew"};
+        joint.plan = [&]() -> base::Result<std::string> {
+            TRY(keyring, stored_keyring(host));
+            TRY(const StoredSpec stored, StoredSpec::from(keyring));
+            // Its completion would also revoke the CAs that are in use now.
+            for (const std::string other : {kRevokeCasCommand, kRevokeKeysCommand})
+                if (flags.authority && stored.unfinished.contains(other))
+                    return base::invalid_argument(
+                        other + " has not finished; run coxctl rollout resume first");
+            TRY_VOID(change(&keyring));
+            return fmt::format(
+                "{}{}serve the API under the nodes' own names and [{}]\n",
+                flags.authority ? "create new CAs, and still trust the old ones\n" : "",
+                flags.external_ca.empty() ? "" : "replace the external CAs\n",
+                fmt::join(keyring.names, ", "));
+        };
+        joint.commit = [&]() -> base::Status {
+            TRY(keyring, change_keyring(host, change));
+            return {};
+        };
+        TRY_VOID(run_joint_change(host, joint, {.dry_run = flags.dry_run}));
     } else {
         TRY(keyring, host.files().open_keyring());
     }
+    if (flags.dry_run) return fmt::print("renew this node's certificates\n"), base::Status();
     TRY_VOID(hosts::repair_dates(&keyring, hosts::Clock::now()));
     TRY(const auto written, host.files().refresh(keyring, host.identity(keyring), host.lifetimes(),
                                                  hosts::Clock::now(), true));
@@ -306,6 +330,10 @@ void add_host_admin_commands(CLI::App& app, int* exit_code) {
                                      base::Status (*run)()) {
         return host_command(parent, exit_code, name, help, run, &flags.directory);
     };
+    const auto add_dry_run = [](CLI::App* sub) {
+        sub->add_flag("--dry-run", flags.dry_run,
+                      "Print the planned steps without changing anything.");
+    };
     auto* token = app.add_subcommand(
         "token",
         "Manage the tokens with which control-plane nodes, standbys and worker nodes join.");
@@ -363,17 +391,22 @@ void add_host_admin_commands(CLI::App& app, int* exit_code) {
                       "Replace the trusted external CAs of a migrated cluster with this PEM file.");
     renew->add_flag("--force", flags.drops_cas,
                     "Let --external-ca drop a trusted CA, or --remove-name the VIP.");
+    add_dry_run(renew);
 
     auto* secrets = app.add_subcommand("secrets", "Manage the encryption of Secrets at rest.");
     secrets->require_subcommand(1);
     command(*secrets, "status", "Show the current key and how the Secrets are stored.",
             [] { return print_secrets_status(flags.directory, as_json()); });
-    command(*secrets, "enable", "Turn encryption on and encrypt the existing Secrets.",
-            [] { return run_secrets_change(flags.directory, SecretsChange::kEnable); });
-    command(*secrets, "rotate", "Create a new key and re-encrypt all Secrets with it.",
-            [] { return run_secrets_change(flags.directory, SecretsChange::kRotate); });
-    command(*secrets, "disable", "Turn encryption off and store all Secrets in plaintext.",
-            [] { return run_secrets_change(flags.directory, SecretsChange::kDisable); });
+    for (const auto& one :
+         {std::pair("enable", "Turn encryption on and encrypt the existing Secrets."),
+          {"rotate", "Create a new key and re-encrypt all Secrets with it."},
+          {"disable", "Turn encryption off and store all Secrets in plaintext."}}) {
+        const auto run = [verb = one.first] {
+            return run_secrets_command(flags.directory, verb, {.dry_run = flags.dry_run});
+        };
+        add_dry_run(
+            host_command(*secrets, exit_code, one.first, one.second, run, &flags.directory));
+    }
     command(*secrets, "export", "Print the secret keys as an EncryptionConfiguration.",
             [] { return print_secrets_configuration(flags.directory); });
 

@@ -69,6 +69,11 @@ struct Flags {
 } flags;
 
 void check_after(const MasterHost& host) {
+    // It is live before it restarts to catch up with the specification.
+    if (host.is_standby())
+        retry_for(base::Millis(10'000), [&] {
+            return diagnose(gather_facts(host, {.is_quick = true})).findings.empty();
+        });
     if (!host.is_standby() && !setting_of(host.settings().value_or(Spec()), "vip").empty())
         retry_for(base::Millis(10'000), [&] { return vip_problem(host).empty(); });
     print_checkup(host.files().directory(), "now");
@@ -335,12 +340,16 @@ base::Status leave_store(const MasterHost& host, bool only_checks) {
 base::Status leave() {
     if (is_only_worker()) return on_worker("remove", leave_worker);
     TRY(const MasterHost host, MasterHost::open(flags.host.directory));
+    base::Result<std::unique_ptr<ClusterLock>> lock = nullptr;
     if (!flags.force) {
         const auto members = print_checkup(flags.host.directory, "before this node leaves");
         if (const std::string hazard = stop_hazard(members, host.name());
             !hazard.empty() && !has_quorum_without(members, host.name(), true))
             return base::Error(base::Code::kFailedPrecondition, hazard);
         TRY_VOID(leave_store(host, true));
+        // The lock is a write, and a node can also leave while the quota is full.
+        if (!flags.dry_run) lock = ClusterLock::acquire(host, "coxctl leave");
+        if (!lock && lock.error().code == base::Code::kAborted) return lock.error();
     }
     TRY_VOID(on_worker("remove", leave_worker));
     if (flags.dry_run) {
@@ -352,6 +361,7 @@ base::Status leave() {
         return {};
     }
     if (!flags.force) TRY_VOID(leave_store(host, false));
+    lock = nullptr;  // while this host has its certificates
     TRY_VOID(host.remove());
     say("{} is no longer a control-plane node", host.name());
     std::error_code missing;

@@ -5,8 +5,11 @@
 
 #include "base/duration.h"
 #include "hosts/lifecycle/addons.h"
+#include "hosts/lifecycle/backup/restore_in_place.h"
 #include "hosts/lifecycle/doctor/doctor.h"
 #include "hosts/lifecycle/kubernetes_upgrade.h"
+#include "hosts/lifecycle/revocation.h"
+#include "hosts/lifecycle/secrets.h"
 #include "hosts/lifecycle/spec/rollout.h"
 #include "hosts/lifecycle/upgrade.h"
 #include "hosts/lifecycle/vip.h"
@@ -130,6 +133,28 @@ void add_addon_commands(CLI::App& app, int* exit_code, OperationFlags& given) {
         &options.timeout, "Time after which a rollout without progress is undone.");
 }
 
+// `coxctl rollout resume` and `undo`. Each call ends one operation.
+base::Status end_operation(const MasterHost& host, const RolloutOptions& options) {
+    TRY_VOID(host.check_not_standby());
+    TRY(StoredSpec stored, read_stored_spec(host));
+    // First, because the others need a quorum.
+    if (stored.unfinished.erase(kRestoreCommand) > 0) {
+        base::Status done = end_restore(host, options);
+        if (done || (stored.rollout.id.empty() && stored.unfinished.empty())) return done;
+        say("{}: {}", kRestoreCommand, done.error().message);
+    }
+    if (!stored.rollout.id.empty() || stored.unfinished.empty()) return roll_out(host, options);
+    const auto& [command, record] = *stored.unfinished.begin();
+    if (!options.resumes)
+        return base::invalid_argument(command + " cannot be undone; run coxctl rollout resume");
+    if (command == kRevokeCasCommand) return revoke_old_cas(host, options);
+    if (command == kSecretsCommand && !record.empty())
+        return run_secrets_command(host.files().directory(), record[0], options);
+    if (command == kRevokeKeysCommand && !record.empty())
+        return resume_revoke_keys(host, record, options);
+    return base::unimplemented("this release cannot resume " + command);
+}
+
 void add_config_commands(CLI::App& app, int* exit_code, OperationFlags& given) {
     auto* config = app.add_subcommand(
         "config", "Manage the settings and files that all control-plane nodes share.");
@@ -155,20 +180,23 @@ void add_config_commands(CLI::App& app, int* exit_code, OperationFlags& given) {
                       "Also replace the settings that were edited in a node's config.yaml, except "
                       "for those that may differ between nodes.");
     }
-    auto* rollout = app.add_subcommand(
-        "rollout",
-        "End a coxctl config apply, restart --all or upgrade --kubernetes that was interrupted.");
+    auto* rollout =
+        app.add_subcommand("rollout",
+                           "End an interrupted coxctl config apply, restart --all, upgrade "
+                           "--kubernetes, restore --in-place, revoke or secrets.");
     rollout->require_subcommand(1);
     const auto add_ending = [&](const char* name, const char* help, bool resumes) {
         const auto run = [&given, resumes](const MasterHost& host) {
             given.rollout.resumes = resumes;
-            return roll_out(host, given.rollout);
+            return end_operation(host, given.rollout);
         };
         return host_command(*rollout, exit_code, name, help, on_host(given, run), &given.directory);
     };
     for (auto* sub :
-         {apply, add_ending("resume", "Complete the interrupted rollout.", true),
-          add_ending("undo", "Return all nodes to the committed specification.", false)}) {
+         {apply, add_ending("resume", "Complete the interrupted operation.", true),
+          add_ending("undo",
+                     "Return all nodes to the committed specification, or discard a restore.",
+                     false)}) {
         sub->add_flag("--dry-run", given.rollout.dry_run,
                       "Check the specification on all nodes without changing anything.");
         sub->add_flag("--force", given.rollout.force,

@@ -131,6 +131,7 @@ base::Result<std::unique_ptr<tools::RoleSupervisor>> supervise_roles(const tools
 
 // With what a master needs once it is promoted kept up to date.
 int run_standby(const sigset_t& signals, tools::StoreRole& store, tools::HostRole* keys) {
+    if (store.agent() != nullptr) store.agent()->note_started();
     tools::notify_service_manager("READY=1");
     wait_for_signal(signals);
     store.leave();

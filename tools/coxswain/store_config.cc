@@ -4,6 +4,7 @@
 
 #include "base/schedule.h"
 #include "hosts/api_names.h"
+#include "hosts/lifecycle/haproxy.h"
 #include "net/http.h"
 #include "tools/coxswain/flag.h"
 #include "tools/coxswain/flag_values.h"
@@ -69,6 +70,9 @@ void add_service_flags(CLI::App& app, StoreConfig& c) {
     flag(app, "vip-router-id", c.vip_router_id,
          "VRRP router ID of --vip, unique on the network segment. 0 means the address's last byte.")
         ->check(CLI::Range(0, 255));
+    flag(app, "vip-patience", c.vip_patience,
+         "Time after which the HAProxy of --vip gives up on an API server that does not respond, as "
+         "for coxctl haproxy-config --patience. Default: 540ms.");
     flag(app, "bcrypt-cost", c.bcrypt_cost,
          "Cost factor of bcrypt for datastore passwords. Each increment doubles the hashing time.")
         ->check(CLI::Range(4, 15));
@@ -186,6 +190,7 @@ base::Status check(const StoreConfig& c, const std::string& name, bool insecure)
     if (const auto times = snapshot_times(c); !times) return times.error();
     if (!c.vip.empty() && hosts::canonical_ip(c.vip).empty())
         return base::invalid_argument("--vip " + c.vip + ": expected an IP address");
+    if (!c.vip_patience.empty()) TRY_VOID(parse_patience("--vip-patience", c.vip_patience));
     if (!c.snapshot_s3.url.empty()) {
         TRY_VOID(S3Bucket::open(c.snapshot_s3));
         if (c.snapshot_schedule.empty())

@@ -68,6 +68,7 @@ struct StoreConfig {
     // `coxctl vip` reads these from config.yaml. The server's certificate includes the VIP.
     std::string vip;
     int vip_router_id = 0;
+    std::string vip_patience;
     std::string pod_network;
 };
 

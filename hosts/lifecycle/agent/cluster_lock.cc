@@ -3,9 +3,10 @@
 #include <fmt/format.h>
 #include <unistd.h>
 
-#include "hosts/lifecycle/host_store.h"
 #include "hosts/lifecycle/retry.h"
 #include "hosts/put_at.h"
+#include "kvstore/errors.h"
+#include "kvstore/proto/rpc.pb.h"
 
 namespace tools {
 
@@ -26,18 +27,18 @@ pb::TxnRequest if_held_by(const std::string& holder) {
 
 }  // namespace
 
-base::Result<std::unique_ptr<ClusterLock>> ClusterLock::acquire(
-    const MasterHost& host, const std::vector<ClusterNode>& nodes, const std::string& command) {
-    std::vector<std::string> urls;
-    for (const auto& node : nodes)
-        if (!node.is_learner && !node.client_url.empty()) urls.push_back(node.client_url);
-    TRY(Target store, host_target(host, urls));
+base::Result<std::unique_ptr<ClusterLock>> ClusterLock::acquire(const MasterHost& host,
+                                                                const std::string& command) {
+    TRY(Target store, voters_target(host, base::Millis(5000)));
     // The TTL is three call timeouts, and those follow the time of one write.
     pb::LeaseGrantRequest sample;
     sample.set_ttl(1);
     const auto began = std::chrono::steady_clock::now();
     const auto wrote =
         call_at<pb::LeaseGrantResponse>(store, "/etcdserverpb.Lease/LeaseGrant", sample);
+    if (!wrote && kvstore::errors::is(wrote.error(), kvstore::errors::no_space()))
+        return wrote.error().with_context(
+            "first raise quota-backend-bytes with coxctl config apply");
     const auto took = std::chrono::ceil<base::Millis>(std::chrono::steady_clock::now() - began);
     store.timeout = std::max<base::Millis>(kLockTtl / 3, wrote ? 4 * took : base::Millis(0));
     std::unique_ptr<ClusterLock> lock(

@@ -1,5 +1,5 @@
 #pragma once
-// ClusterLock: keeps two commands from restarting control-plane nodes at the same time. It is a
+// ClusterLock: keeps two commands from changing the control-plane nodes at the same time. It is a
 // datastore key on a lease, so it ends a few seconds after its holder is killed. Blocking.
 
 #include <memory>
@@ -16,7 +16,6 @@ class ClusterLock {
   public:
     // Needs a quorum. Waits for a dead holder's lease, and then fails with the holder's `command`.
     static base::Result<std::unique_ptr<ClusterLock>> acquire(const MasterHost& host,
-                                                              const std::vector<ClusterNode>& nodes,
                                                               const std::string& command);
     ~ClusterLock();
     ClusterLock(const ClusterLock&) = delete;

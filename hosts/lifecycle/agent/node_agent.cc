@@ -8,6 +8,7 @@
 #include "base/file.h"
 #include "base/log.h"
 #include "base/random.h"
+#include "hosts/fence.h"
 #include "hosts/join.h"
 #include "hosts/key_changes.h"
 #include "hosts/lifecycle/agent/cluster_lock.h"
@@ -76,8 +77,10 @@ class Agent final : public NodeAgent {
         if (const auto patience = ConfigTrial(node_.options.directory).patience())
             trial_timer_.after(*patience,
                                [this] { pool(Queue::kQuick).submit([this] { end_trial(); }); });
-        // A standby has no linearizable reads. It catches up when it is promoted.
-        if (node_.host.is_standby()) return;
+        // A migration manages the configuration of its own standbys.
+        if (node_.host.is_standby() &&
+            base::read_file(node_.host.files().path(hosts::kMigrationFile)))
+            return;
         tasks_.spawn("specification", follow());
     }
 
@@ -132,6 +135,21 @@ class Agent final : public NodeAgent {
         if (!done) LOG_ERROR("config", "{}", done.error().message);
     }
 
+    // A linearizable read, for which a standby asks the voters.
+    base::Task<etcdserverpb::RangeResponse> read_current(etcdserverpb::RangeRequest request) {
+        if (!node_.host.is_standby()) co_return co_await node_.options.store->range(request);
+        using Found = base::Result<etcdserverpb::RangeResponse>;
+        const auto ask = [this, request]() -> Found {
+            constexpr base::Millis kTimeout{3000};  // a shutdown waits for it
+            TRY(const Target voters, voters_target(node_.host, kTimeout));
+            return call_at<etcdserverpb::RangeResponse>(voters, "/etcdserverpb.KV/Range", request);
+        };
+        auto start = [&](base::UniqueFunction<void(Found)> resolve) {
+            pool(Queue::kSlow).submit([ask, done = std::move(resolve)]() mutable { done(ask()); });
+        };
+        co_return co_await base::suspend<Found>(std::move(start));
+    }
+
     base::Awaitable<void> follow() {
         kvstore::Client* store = node_.options.store.get();
         etcdserverpb::RangeRequest keyring, with_lock;
@@ -140,8 +158,9 @@ class Agent final : public NodeAgent {
         with_lock.set_range_end(std::string(kLockKey) + '\0');
         // Doubles while there is more to do, so that a start is fast and a long wait is cheap.
         for (base::Millis pause{10}; !tasks_.stopping();
-             pause = std::min(2 * pause, base::Millis(may_serve() ? 1000 : 100))) {
-            const auto found = co_await store->range(with_lock);
+             pause = std::min(2 * pause,
+                              base::Millis(may_serve() || node_.host.is_standby() ? 1000 : 100))) {
+            const auto found = co_await read_current(with_lock);
             auto start = [&](base::UniqueFunction<void(bool)> resolve) {
                 if (!found) return resolve(false);
                 pool(Queue::kQuick)
@@ -168,6 +187,7 @@ class Agent final : public NodeAgent {
     // Returns when to call it again.
     base::Millis reconcile(const etcdserverpb::RangeResponse& found) {
         constexpr base::Millis kSoon{2000}, kPeriod{60'000};
+        if (node_.host.is_standby()) return kPeriod;
         const auto now = std::chrono::steady_clock::now();
         const std::int64_t revision = found.kvs().empty() ? 0 : found.kvs(0).mod_revision();
         // The Keeper and the API server act first.
@@ -182,7 +202,7 @@ class Agent final : public NodeAgent {
             pool(Queue::kSlow).submit([this, now] {
                 const auto done = reconcile_derived_objects(node_.host);
                 if (!done && ++failures_ == kQuickAttempts)
-                    LOG_WARN("config", "cannot update the workers' ConfigMaps: {}",
+                    LOG_WARN("config", "cannot update the derived ConfigMaps: {}",
                              done.error().message);
                 if (done || failures_ >= kQuickAttempts) reconciled_ = now;
                 is_reconciling_ = false;

@@ -62,6 +62,17 @@ base::Result<std::vector<ClusterNode>> list_nodes(const MasterHost& host,
     return out;
 }
 
+base::Result<Target> voters_target(const MasterHost& host, base::Millis timeout) {
+    std::vector<std::string> urls;
+    if (const auto nodes = list_nodes(host, host.client_url(), timeout))
+        for (const ClusterNode& node : *nodes)
+            if (!node.is_learner && !node.client_url.empty())
+                urls.insert(node.name == host.name() ? urls.begin() : urls.end(), node.client_url);
+    TRY(Target out, host_target(host, urls));
+    out.timeout = timeout;
+    return out;
+}
+
 base::Result<json::value> call_node(const MasterHost& host, const ClusterNode& node,
                                     const std::string& operation, const json::value& request,
                                     base::Millis timeout) {

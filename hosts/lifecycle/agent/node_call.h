@@ -10,6 +10,7 @@
 #include "hosts/lifecycle/agent/messages.h"
 #include "hosts/lifecycle/described_json.h"
 #include "hosts/lifecycle/master_host.h"
+#include "kvstore/admin/store_call.h"
 
 namespace tools {
 
@@ -36,6 +37,9 @@ struct ClusterNode {
 base::Result<std::vector<ClusterNode>> list_nodes(const MasterHost& host,
                                                   const std::string& client_url,
                                                   base::Millis timeout);
+
+// The voters that this node's member knows, itself first. Without that member, host_target().
+base::Result<Target> voters_target(const MasterHost& host, base::Millis timeout);
 
 // FailedPrecondition if the operation fails, Unimplemented if the node's release lacks it, and
 // PermissionDenied if the node has another cluster.key. Errors begin with the node's name.

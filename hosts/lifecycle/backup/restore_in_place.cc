@@ -6,8 +6,8 @@
 #include "base/bytes.h"
 #include "base/file.h"
 #include "base/random.h"
-#include "hosts/lifecycle/agent/cluster_lock.h"
 #include "hosts/lifecycle/config_check.h"
+#include "hosts/lifecycle/engine/joint_change.h"
 #include "hosts/lifecycle/host_store.h"
 #include "hosts/lifecycle/progress.h"
 #include "hosts/lifecycle/retry.h"
@@ -34,64 +34,113 @@ class InPlaceRestore {
         : options_(options), host_(std::move(host)) {}
 
     base::Status run() {
-        if (const auto found = retry_for(base::Millis(5000), [this] { return read_reports(); });
-            !found)
-            return found.error().with_context(
-                "every member must be running; start or remove this one");
-        if (const std::string id = interrupted_restore(); !id.empty()) return complete(id);
-        TRY(const kvstore::SnapshotSummary summary, check_snapshot());
-        if (const auto [id, saved] = unfinished();
-            id.starts_with(summary.sha256) && all_have_committed(id)) {
-            say("an interrupted run has already restored this snapshot; this one only waits for "
-                "the members. The next run restores it again");
-            say_how_to_undo(saved);
-            return options_.dry_run ? base::Status() : commit(id);
+        TRY_VOID(look());
+        TRY(const kvstore::SnapshotSummary summary, verify_snapshot(options_.file));
+        TRY_VOID(read_record());
+        if (const std::string id = interrupted_restore(); !id.empty()) {
+            TRY_VOID(complete(id));
+            if (options_.dry_run || id.starts_with(summary.sha256)) return {};
+            return base::Error(
+                base::Code::kAborted,
+                "that restore was of another snapshot; run the command again for " + options_.file);
         }
-        say("the snapshot has {} keys as of revision {}", summary.keys, summary.revision);
-        const std::string saved = safety_snapshot_path(host_, "restore");
-        if (options_.dry_run) {
-            fmt::print(
+        if (id_.starts_with(summary.sha256) && all_have_committed(id_)) return complete(id_);
+        id_ = summary.sha256 + "-" + base::hex_encode(base::random_bytes(8));
+        saved_ = safety_snapshot_path(host_, "restore");
+        saved_on_ = host_.name();
+        JointChange change{kRestoreCommand, {{id_, saved_, saved_on_}}, true};
+        change.plan = [&]() -> base::Result<std::string> {
+            TRY_VOID(check_snapshot(summary));
+            say("the snapshot has {} keys as of revision {}", summary.keys, summary.revision);
+            return fmt::format(
                 "save the current data in {}\nreplace the data of {} members, and restart them "
                 "together\n",
-                saved, nodes_.size());
-            return {};
+                saved_, nodes_.size());
+        };
+        change.prepare = [&]() -> base::Status {
+            const base::Status staged = stage(id_, summary, saved_);
+            if (staged) return say("saved the current data. {}", way_back()), staged;
+            (void)discard();
+            return staged.error().with_context("the restore failed and nothing was changed");
+        };
+        change.commit = [this] { return commit(id_); };
+        return run_joint_change(host_, change, {.dry_run = options_.dry_run});
+    }
+
+    base::Status end(bool resumes) {
+        TRY_VOID(look());
+        TRY_VOID(read_record());
+        if (any_has_committed()) {
+            if (resumes) return complete(id_);
+            return base::invalid_argument(
+                "the restore is committed, so run coxctl rollout resume first. It has saved the "
+                "earlier data. " +
+                way_back());
         }
-        TRY(const auto lock, ClusterLock::acquire(host_, nodes_, "coxctl restore"));
-        const std::string id = summary.sha256 + "-" + base::hex_encode(base::random_bytes(8));
-        auto ready = stage(id, summary, saved);
-        if (ready) ready = lock->renew();
-        if (ready) ready = base::write_file_atomic(unfinished_file(), id + "\n" + saved, 0600);
-        if (!ready) {
-            for (const auto& node : nodes_)
-                (void)call_node(host_, node, "restore-discard");
-            return ready.error().with_context("the restore failed and nothing was changed");
-        }
-        say_how_to_undo(saved);
-        return commit(id);
+        JointChange change{kRestoreCommand, {{id_, saved_, saved_on_}}};
+        change.plan = [this]() -> base::Result<std::string> {
+            TRY_VOID(look());
+            if (any_has_committed())
+                return base::unavailable("the restore has continued meanwhile");
+            return "discard the data that the restore has prepared\n";
+        };
+        change.commit = [this] { return discard(); };
+        TRY_VOID(run_joint_change(host_, change, {.dry_run = options_.dry_run, .resumes = true}));
+        if (options_.dry_run) return {};
+        if (!resumes) return say("discarded the restore"), base::Status();
+        return base::Error(base::Code::kAborted,
+                           "no member had restored the snapshot, so the restore was discarded; run "
+                           "coxctl restore --in-place again");
     }
 
   private:
-    base::Status read_reports() {
-        TRY(nodes_, list_nodes(host_, host_.client_url(), base::Millis(2000)));
-        for (const auto& node : nodes_) {
-            TRY(reports_[node.name], ask_node<NodeReport>(host_, node, "report"));
-        }
+    base::Status look() {
+        const auto found = retry_for(base::Millis(5000), [this]() -> base::Status {
+            TRY(nodes_, list_nodes(host_, host_.client_url(), base::Millis(2000)));
+            for (const auto& node : nodes_) {
+                TRY(reports_[node.name], ask_node<NodeReport>(host_, node, "report"));
+            }
+            return {};
+        });
+        if (found) return {};
+        return found.error().with_context("every member must be running; start or remove this one");
+    }
+
+    // That of an earlier release.
+    std::string old_record() const { return host_.state() + "/restore.unfinished"; }
+
+    // The keyring has it, and so do both the old and the restored data.
+    base::Status read_record() {
+        TRY(StoredSpec stored, read_stored_spec(host_));
+        std::vector<std::string>& record = stored.unfinished[kRestoreCommand];
+        if (const auto text = base::read_file(old_record()); text && record.empty())
+            record = {text->substr(0, text->find('\n')), text->substr(text->find('\n') + 1),
+                      host_.name()};
+        record.resize(3);
+        std::tie(id_, saved_, saved_on_) = std::tie(record[0], record[1], record[2]);
+        // A member that has joined or was repaired since has nothing to commit.
+        for (auto& [name, report] : reports_)
+            if (any_has_committed() && report.restore.staged != id_) report.restore.committed = id_;
         return {};
     }
 
-    static void say_how_to_undo(const std::string& saved) {
-        say("saved the current data. To return to it, run coxctl restore --in-place {}",
-            shell_word(saved));
+    std::string way_back() const {
+        return fmt::format("To return to it, run {} {}{}", kRestoreCommand, shell_word(saved_),
+                           saved_on_ == host_.name() ? "" : " on " + saved_on_);
     }
 
-    // Exists from the commit until this host has reported success.
-    std::string unfinished_file() const { return host_.state() + "/restore.unfinished"; }
+    base::Status discard() const {
+        base::Status outcome;
+        for (const auto& node : nodes_)
+            if (const auto done = call_node(host_, node, "restore-discard"); !done)
+                outcome = done.error();
+        return outcome;
+    }
 
-    // That restore's ID and the snapshot of the data that it replaced.
-    std::pair<std::string, std::string> unfinished() const {
-        const std::string text = base::read_file(unfinished_file()).value_or("");
-        const std::size_t end = text.find('\n');
-        return {text.substr(0, end), text.substr(end + 1)};
+    bool any_has_committed() const {
+        return !id_.empty() && std::ranges::any_of(nodes_, [&](const auto& node) {
+            return had_committed(node, id_);
+        });
     }
 
     bool had_committed(const ClusterNode& node, const std::string& id) const {
@@ -111,9 +160,14 @@ class InPlaceRestore {
         return "";
     }
 
+    // It takes no lock, because neither group of members may have a quorum.
     base::Status complete(const std::string& id) const {
-        TRY(const auto wanted, verify_snapshot(options_.file));
-        say("an interrupted restore has reached only some members; this run completes it");
+        if (all_have_committed(id))
+            say("an interrupted run has already restored this snapshot; this one only waits for "
+                "the members. The next run restores it again");
+        else
+            say("an interrupted restore has reached only some members; this run completes it");
+        if (id == id_) say("it has saved the earlier data. {}", way_back());
         if (options_.dry_run) return {};
         // If the others still have a quorum, they have accepted writes since.
         std::vector<std::string> behind;
@@ -126,10 +180,7 @@ class InPlaceRestore {
             say("saved the current data in {}", saved);
         }
         TRY_VOID(commit(id));
-        if (id.starts_with(wanted.sha256)) return {};
-        return base::Error(
-            base::Code::kAborted,
-            "that restore was of another snapshot; run the command again for " + options_.file);
+        return drop_record(host_, kRestoreCommand);
     }
 
     // An earlier version would store the policies of a later one without enforcing them.
@@ -144,8 +195,7 @@ class InPlaceRestore {
                         options_.file, saved.text(), running.text()));
     }
 
-    base::Result<kvstore::SnapshotSummary> check_snapshot() const {
-        TRY(auto summary, verify_snapshot(options_.file));
+    base::Status check_snapshot(const kvstore::SnapshotSummary& summary) const {
         TRY(const std::string sealed, keyring_in(options_.file));
         TRY(const std::string key, options_.cluster_key.empty() ? host_.files().cluster_key()
                                                                 : given_key(options_.cluster_key));
@@ -166,7 +216,7 @@ class InPlaceRestore {
                 return base::Error(base::Code::kResourceExhausted,
                                    fmt::format("{} needs {} MiB free in {}", name, needed >> 20,
                                                report.disk.path));
-        return summary;
+        return {};
     }
 
     // What the restore carries over from the running cluster.
@@ -249,9 +299,8 @@ class InPlaceRestore {
         }
         if (!outcome)
             return outcome.error().with_context(
-                "the restore is incomplete; start that member and run the same command again");
-        std::error_code ignored;
-        std::filesystem::remove(unfinished_file(), ignored);
+                "the restore is incomplete; start that member and run coxctl rollout resume");
+        (void)std::remove(old_record().c_str());
         say("restored: all members are ready");
         return {};
     }
@@ -260,6 +309,8 @@ class InPlaceRestore {
     const MasterHost host_;
     std::vector<ClusterNode> nodes_;
     std::map<std::string, NodeReport> reports_;  // by name, from before the restore
+    // The record: the restore's ID, and the path and the node of the data that it replaces.
+    std::string id_, saved_, saved_on_;
 };
 
 }  // namespace
@@ -268,6 +319,10 @@ base::Status restore_in_place(const RecoveryOptions& options) {
     TRY(MasterHost host, MasterHost::open(options.host.directory));
     TRY_VOID(host.check_not_standby());
     return InPlaceRestore(options, std::move(host)).run();
+}
+
+base::Status end_restore(const MasterHost& host, const RollingOptions& options) {
+    return InPlaceRestore({.dry_run = options.dry_run}, host).end(options.resumes);
 }
 
 }  // namespace tools

@@ -86,6 +86,16 @@ std::string content_md5(std::string_view body) {
     return base::base64_encode(digest);
 }
 
+// For the request that creates an object. Empty if the setting is empty or invalid.
+std::map<std::string, std::string> encryption_headers(const std::string& setting) {
+    const std::string header = "x-amz-server-side-encryption", with_key = "aws:kms:";
+    if (setting == "AES256" || setting == "aws:kms") return {{header, setting}};
+    if (!setting.starts_with(with_key) || setting == with_key ||
+        !std::ranges::all_of(setting, [](char c) { return c > ' ' && c <= '~'; }))
+        return {};
+    return {{header, "aws:kms"}, {header + "-aws-kms-key-id", setting.substr(with_key.size())}};
+}
+
 bool is_s3_name(std::string_view text) {
     return !text.empty() && net::percent_encode(text) == text;
 }
@@ -107,6 +117,9 @@ base::Result<S3Bucket> S3Bucket::open(S3Options options, std::stop_token stop) {
     if (!options.compression.empty() && options.compression != "gzip" &&
         options.compression != "none")
         return base::invalid_argument("--snapshot-s3-compression: expected gzip or none");
+    if (!options.encryption.empty() && encryption_headers(options.encryption).empty())
+        return base::invalid_argument(
+            "--snapshot-s3-encryption: expected AES256, aws:kms or aws:kms:KEY");
     // Amazon's wildcard certificate does not cover a bucket with dots.
     if (options.addressing.empty())
         options.addressing = options.endpoint.empty() && out.bucket_.find('.') == std::string::npos
@@ -187,11 +200,14 @@ base::Result<std::vector<S3Bucket::Object>> S3Bucket::list(const std::string& st
 }
 
 base::Status S3Bucket::upload(const std::string& name, std::string_view bytes) const {
+    const auto headers = encryption_headers(options_.encryption);
     if (bytes.size() <= kPartBytes) {
-        TRY_VOID(send({.method = "PUT", .path = name, .body = std::string(bytes)}));
+        TRY_VOID(
+            send({.method = "PUT", .path = name, .headers = headers, .body = std::string(bytes)}));
         return {};
     }
-    TRY(const auto response, send({.method = "POST", .path = name, .query = {{"uploads", ""}}}));
+    TRY(const auto response,
+        send({.method = "POST", .path = name, .query = {{"uploads", ""}}, .headers = headers}));
     TRY(const Xml created, parse_xml(response.text(), "InitiateMultipartUploadResult"));
     const std::string id = created.get("UploadId", "");
     if (id.empty()) return base::unavailable("the S3 server returned no UploadId for " + url(name));

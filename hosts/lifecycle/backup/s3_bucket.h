@@ -21,6 +21,7 @@ struct S3Options {
     std::string ca_file;
     std::string addressing;         // "path" or "virtual"; empty: by the endpoint
     std::string compression;        // "gzip", "none" or empty
+    std::string encryption;         // "AES256", "aws:kms", "aws:kms:KEY" or empty
     net::HttpsProxySettings proxy;  // empty: from the environment
 };
 
@@ -44,6 +45,9 @@ inline constexpr S3Flag kS3Flags[] = {
      "endpoint, otherwise virtual."},
     {"snapshot-s3-compression", &S3Options::compression,
      "Compression of uploaded snapshots: gzip or none. Default: none."},
+    {"snapshot-s3-encryption", &S3Options::encryption,
+     "Server-side encryption that uploads request: AES256, aws:kms or aws:kms:KEY. Default: the "
+     "bucket's."},
 };
 
 class S3Bucket {

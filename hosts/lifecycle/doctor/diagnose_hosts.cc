@@ -2,6 +2,7 @@
 #include <cmath>
 #include <set>
 
+#include "hosts/lifecycle/backup/restore_in_place.h"
 #include "hosts/lifecycle/doctor/checks.h"
 #include "hosts/lifecycle/shell.h"
 #include "hosts/lifecycle/vip.h"
@@ -18,11 +19,23 @@ struct HostChecks : Checks {
         for (const MemberFacts& m : facts.members)
             if (m.metrics) check_member(m);
         check_vip_holder();
-        if (has(facts.rollout, "the specification") && !facts.rollout->empty())
-            add(kWarning, "rollout", "", *facts.rollout + " is still running, or was interrupted",
+        if (has(facts.records, "the specification")) check_records(*facts.records);
+        if (!facts.records || facts.records->rollout.empty()) check_settings();
+    }
+
+    void check_records(const Records& records) {
+        constexpr const char* kUnfinished = " is still running, or was interrupted";
+        if (!records.rollout.empty())
+            add(kWarning, "rollout", "", records.rollout + kUnfinished,
                 "Run coxctl rollout resume. To abandon it instead, run coxctl rollout undo.");
-        else
-            check_settings();
+        for (const std::string& command : records.unfinished)
+            add(kWarning, "rollout", command, command + kUnfinished, "Run coxctl rollout resume.");
+        for (const std::string& issuer : records.issuers)
+            add(kWarning, "tokens", issuer,
+                fmt::format("Pods may still use tokens of the issuer {}, which are rejected",
+                            issuer),
+                "Append it to service-account-issuer with coxctl config apply, and keep it for an "
+                "hour.");
     }
 
     void check_member(const MemberFacts& m) {
@@ -114,12 +127,16 @@ struct HostChecks : Checks {
             add(kWarning, "trial", name,
                 name + " will return to its previous configuration unless coxctl confirms this one",
                 "If coxctl config apply or coxctl upgrade was interrupted, run it again.");
+        const bool is_recorded =
+            facts.records && std::ranges::count(facts.records->unfinished, kRestoreCommand) > 0;
         if (!report.restore.staged.empty())
             add(kWarning, "restore", name,
                 name + " has prepared a restore, but has not carried it out",
-                "Run coxctl restore --in-place again. If no member has restored, you can instead "
-                "delete " +
-                    report.disk.path + "/restore.staged.");
+                is_recorded ? "Run coxctl rollout resume."
+                            : "Run coxctl restore --in-place again. If no member has restored, you "
+                              "can instead "
+                              "delete " +
+                                  report.disk.path + "/restore.staged.");
         if (!report.vip.empty())
             add(kWarning, "vip", name, name + " cannot serve the VIP: " + report.vip,
                 report.vip == kVipOffLink

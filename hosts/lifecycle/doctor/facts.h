@@ -125,6 +125,14 @@ struct EndpointUse {
 };
 BOOST_DESCRIBE_STRUCT(EndpointUse, (), (url, is_forbidden, unused))
 
+// What operations have left behind.
+struct Records {
+    std::string rollout;                  // the command of an unfinished one, or ""
+    std::vector<std::string> unfinished;  // the commands of the other unfinished operations
+    std::vector<std::string> issuers;     // whose tokens pods still use, although they are rejected
+};
+BOOST_DESCRIBE_STRUCT(Records, (), (rollout, unfinished, issuers))
+
 struct Facts {
     std::vector<std::string> worker_problems;  // of this host, unless its Node reports them
     bool is_only_worker = false;               // then nothing else is known
@@ -139,7 +147,7 @@ struct Facts {
     std::string vip;         // HOST:PORT
     std::string members_error;
     std::vector<MemberFacts> members;
-    Fact<std::string> rollout;                  // the command of an unfinished one, or ""
+    Fact<Records> records;
     Fact<std::vector<std::string>> quarantine;  // each as ROLE/ACTIVITY
     Fact<std::vector<std::string>> crashes;
     Fact<Canary> controllers;
@@ -153,7 +161,7 @@ struct Facts {
 };
 BOOST_DESCRIBE_STRUCT(Facts, (),
                       (on_etcd, lost_address, live_cluster, kubernetes, vip, members_error, members,
-                       rollout, quarantine, crashes, controllers, scheduler, kubelets,
+                       records, quarantine, crashes, controllers, scheduler, kubelets,
                        kubelet_errors, apiservices, addons, webhooks, endpoint))
 
 }  // namespace tools

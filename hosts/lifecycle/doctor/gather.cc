@@ -15,6 +15,7 @@
 #include "hosts/lifecycle/own_address.h"
 #include "hosts/lifecycle/quarantine.h"
 #include "hosts/lifecycle/spec/convergence.h"
+#include "hosts/lifecycle/spec/setting_classes.h"
 #include "kvstore/admin/key_calls.h"
 #include "kvstore/admin/known_peers.h"
 
@@ -233,10 +234,17 @@ class Gatherer {
         return out;
     }
 
-    base::Result<std::string> unfinished_rollout(const ClusterNode& node) const {
+    base::Result<Records> records_at(const ClusterNode& node) const {
         TRY(const auto keyring, stored_keyring(host_, {node.client_url}, prober_.time_left()));
         TRY(const StoredSpec stored, StoredSpec::from(keyring));
-        return stored.rollout.command;
+        Records out{.rollout = stored.rollout.command};
+        for (const auto& [command, record] : stored.unfinished)
+            out.unfinished.push_back(command);
+        for (const auto& [issuer, until] : stored.former_issuers)
+            if (until > std::time(nullptr) &&
+                std::ranges::count(issuers_of(stored.spec), issuer) == 0)
+                out.issuers.push_back(issuer);
+        return out;
     }
 
     void look_deeper() {
@@ -249,7 +257,7 @@ class Gatherer {
             round.seek(&facts_.quarantine,
                        [&] { return activities_at(current->node, kQuarantinePrefix); });
             round.seek(&facts_.crashes, [&] { return activities_at(current->node, kCrashPrefix); });
-            round.seek(&facts_.rollout, [&] { return unfinished_rollout(current->node); });
+            round.seek(&facts_.records, [&] { return records_at(current->node); });
         }
         std::shared_future<base::Result<Webhooks>> webhooks;
         if (!prober_.server.url.empty()) {

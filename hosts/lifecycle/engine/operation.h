@@ -32,15 +32,18 @@ class Operation {
   public:
     virtual ~Operation() = default;
 
-    virtual bool changes(const std::string& member) const = 0;
+    // The defaults are those of an operation without steps, which finish() carries out.
+    virtual bool changes(const std::string& /*member*/) const { return false; }
     // Stores what another node needs to resume or undo it.
     virtual base::Status begin() = 0;
     // Returns once the cluster is healthy with that member changed. `position` is such as "1 of 3".
-    virtual base::Status apply(const std::string& member, const std::string& position) = 0;
+    virtual base::Status apply(const std::string& /*member*/, const std::string& /*position*/) {
+        return {};
+    }
     // Returns whether to roll back after that failure.
-    virtual bool rolls_back(const base::Error& cause) = 0;
+    virtual bool rolls_back(const base::Error& /*cause*/) { return false; }
     // Does nothing to a member that is as before. An error ends the rollback.
-    virtual base::Status undo(const std::string& member) = 0;
+    virtual base::Status undo(const std::string& /*member*/) { return {}; }
     virtual base::Status finish(bool commits) = 0;
     // Fails if another command has taken over.
     virtual base::Status renew_lock() = 0;

@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "hosts/lifecycle/derived_objects.h"
+#include "hosts/lifecycle/host_store.h"
 #include "hosts/lifecycle/progress.h"
 #include "hosts/lifecycle/retry.h"
 
@@ -13,12 +15,6 @@ bool forbids_restarts(const Finding& f) {
     return f.check == "quorum" || f.check == "cluster" || f.check == "hash" ||
            f.check == "address" || (f.check == "unchecked" && f.subject == "the cluster") ||
            (f.check == "isolated" && f.subject.empty());
-}
-
-base::Status check_restarts_are_allowed(const std::vector<Finding>& findings) {
-    const auto found = std::ranges::find_if(findings, forbids_restarts);
-    if (found == findings.end()) return {};
-    return base::unavailable(found->problem + " " + found->cure);
 }
 
 bool is_member_down(const Finding& f) {
@@ -34,11 +30,33 @@ bool closes_gate(const Finding& f) {
 
 }  // namespace
 
+base::Result<StoredSpec> read_stored_spec(const MasterHost& host) {
+    auto keyring = stored_keyring(host);
+    if (!keyring) {
+        say("this is this node's copy: {}", keyring.error().message);
+        TRY(keyring, host.files().open_keyring());
+    }
+    return StoredSpec::from(*keyring);
+}
+
+base::Status change_stored_spec(const MasterHost& host,
+                                const std::function<base::Status(StoredSpec*)>& change) {
+    const auto edit = [&](hosts::Keyring* keyring) -> base::Status {
+        TRY(StoredSpec stored, StoredSpec::from(*keyring));
+        const Spec before = stored.spec;
+        TRY_VOID(change(&stored));
+        stored.note_former_issuers(before, std::time(nullptr));
+        stored.write_to(keyring);
+        move_api_name(setting_of(before, "vip"), setting_of(stored.spec, "vip"), &keyring->names);
+        return {};
+    };
+    TRY_VOID(retry_for(RollingChange::kMaxCheckTime, [&] { return change_keyring(host, edit); }));
+    return {};
+}
+
 base::Status RollingChange::run(const std::string& command, const RollingOptions& options) {
-    TRY_VOID(host_.check_not_standby());
     if (!options.dry_run) {
-        TRY(const auto nodes, list_nodes(host_, host_.client_url(), base::Millis(5000)));
-        TRY(lock_, ClusterLock::acquire(host_, nodes, command));
+        TRY(lock_, ClusterLock::acquire(host_, command));
     }
     const auto members = check(options);
     if (!members) return members.error().with_context("nothing was changed");
@@ -49,7 +67,7 @@ base::Status RollingChange::run(const std::string& command, const RollingOptions
 
 base::Result<std::vector<MemberState>> RollingChange::check(const RollingOptions& options) {
     const Facts facts = gather_facts(host_, {kMaxCheckTime, true});
-    TRY_VOID(check_restarts_are_allowed(diagnose(facts).findings));
+    TRY_VOID(check_preconditions(diagnose(facts).findings));
     TRY(std::vector<std::string> hazards, plan(facts));
     std::vector<MemberState> members = member_states(facts);
     const std::vector<std::string> steps = steps_of(*this, members);
@@ -65,9 +83,16 @@ base::Result<std::vector<MemberState>> RollingChange::check(const RollingOptions
     return members;
 }
 
+base::Status RollingChange::check_preconditions(const std::vector<Finding>& findings) const {
+    for (const Finding& f : findings)
+        if (forbids_restarts(f) && !ignored_checks_.contains(f.check))
+            return base::unavailable(f.problem + " " + f.cure);
+    return {};
+}
+
 base::Status RollingChange::note_existing_faults(const std::vector<MemberState>& members) {
     const auto [findings, unfinished] = diagnose(gather_facts(host_, {kMaxCheckTime}));
-    TRY_VOID(check_restarts_are_allowed(findings));
+    TRY_VOID(check_preconditions(findings));
     // The unconfirmed step of an interrupted rollout may have caused them.
     const bool has_trial = std::ranges::count(findings, "trial", &Finding::check) > 0;
     for (const Finding& f : findings) {

@@ -2,11 +2,13 @@
 // RollingChange: runs an Operation on the real cluster, with the lock, the preconditions, the plan
 // of --dry-run and the health gate. Blocking; main thread.
 
+#include <functional>
 #include <set>
 
 #include "hosts/lifecycle/agent/cluster_lock.h"
 #include "hosts/lifecycle/doctor/doctor.h"
 #include "hosts/lifecycle/engine/operation.h"
+#include "hosts/lifecycle/spec/convergence.h"
 
 namespace tools {
 
@@ -14,7 +16,14 @@ struct RollingOptions {
     bool force = false;  // proceed despite hazards
     bool dry_run = false;
     base::Millis timeout{120'000};  // for each node to become healthy
+    bool resumes = false;           // continue the recorded operation
 };
+
+// Without a quorum, it returns this node's copy, and says so.
+base::Result<StoredSpec> read_stored_spec(const MasterHost& host);
+// One transaction, which is retried during an election. `change` may be called several times.
+base::Status change_stored_spec(const MasterHost& host,
+                                const std::function<base::Status(StoredSpec*)>& change);
 
 class RollingChange : public Operation {
   public:
@@ -41,6 +50,7 @@ class RollingChange : public Operation {
 
   private:
     base::Result<std::vector<MemberState>> check(const RollingOptions& options);
+    base::Status check_preconditions(const std::vector<Finding>& findings) const;
     base::Status note_existing_faults(const std::vector<MemberState>& members);
     base::Status renew_lock() override;
 

@@ -5,6 +5,7 @@
 #include "base/bytes.h"
 #include "base/sha256.h"
 #include "hosts/lifecycle/described_json.h"
+#include "hosts/lifecycle/spec/setting_classes.h"
 
 namespace tools {
 
@@ -17,6 +18,17 @@ base::Result<StoredSpec> StoredSpec::from(const hosts::Keyring& keyring) {
 void StoredSpec::write_to(hosts::Keyring* keyring) const {
     keyring->settings = spec_lines(spec);
     keyring->rollouts = json_of(*this);
+}
+
+void StoredSpec::note_former_issuers(const Spec& before, std::int64_t now) {
+    constexpr std::int64_t kTokenSeconds = 3600;  // kubelets renew them within that time
+    const std::vector<std::string> kept = issuers_of(spec);
+    // Only the first one signs. Once it is another, the time runs although it is still accepted.
+    const std::vector<std::string> old = issuers_of(before);
+    if (!old.empty()) former_issuers[old.front()] = now + kTokenSeconds;
+    std::erase_if(former_issuers, [&](const auto& one) {
+        return one.second <= now || (!kept.empty() && one.first == kept.front());
+    });
 }
 
 base::Status StoredSpec::finish(const RolloutRecord& own, const Spec& from, bool commits) {

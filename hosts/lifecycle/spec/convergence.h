@@ -27,14 +27,20 @@ struct StoredSpec {
     std::int64_t version = 1;  // counts its changes
     std::string source;        // of the last change
     RolloutRecord rollout;
+    // The records of the other operations that have begun (engine/joint_change.h), by command.
+    std::map<std::string, std::vector<std::string>> unfinished;
+    // Service account issuers, each with the Unix time until which pods may still use its tokens.
+    std::map<std::string, std::int64_t> former_issuers;
 
     static base::Result<StoredSpec> from(const hosts::Keyring& keyring);
     void write_to(hosts::Keyring* keyring) const;
+    // Updates `former_issuers` after a change of `spec`.
+    void note_former_issuers(const Spec& before, std::int64_t now);
     // Ends the rollout `own`, which began at the specification `from`. It can be repeated. Aborted
     // if another rollout has replaced it.
     base::Status finish(const RolloutRecord& own, const Spec& from, bool commits);
 };
-BOOST_DESCRIBE_STRUCT(StoredSpec, (), (version, source, rollout))
+BOOST_DESCRIBE_STRUCT(StoredSpec, (), (version, source, rollout, unfinished, former_issuers))
 
 // In the host directory. It tells the specification's values in config.yaml from manual edits. A
 // node extends it before it changes config.yaml, so the two files need not change atomically.

@@ -7,7 +7,6 @@
 #include "base/bytes.h"
 #include "base/file.h"
 #include "base/random.h"
-#include "hosts/lifecycle/derived_objects.h"
 #include "hosts/lifecycle/host_api.h"
 #include "hosts/lifecycle/host_store.h"
 #include "hosts/lifecycle/kubernetes_upgrade.h"
@@ -179,7 +178,7 @@ class Rollout final : public RollingChange {
 
     base::Status begin() override {
         if (begins_upgrade()) TRY_VOID(save_upgrade_snapshot(host_));
-        return change_stored([this](StoredSpec* stored) -> base::Status {
+        return change_stored_spec(host_, [this](StoredSpec* stored) -> base::Status {
             if (stored->spec != plan_.from ||
                 (stored->rollout != replaced_ && stored->rollout != plan_.record))
                 return base::Error(base::Code::kAborted, "the specification has changed meanwhile");
@@ -228,21 +227,9 @@ class Rollout final : public RollingChange {
     }
 
     base::Status finish(bool commits) override {
-        return change_stored(
-            [&](StoredSpec* stored) { return stored->finish(plan_.record, plan_.from, commits); });
-    }
-
-    base::Status change_stored(const std::function<base::Status(StoredSpec*)>& change) const {
-        const auto edit = [&](hosts::Keyring* keyring) -> base::Status {
-            TRY(StoredSpec stored, StoredSpec::from(*keyring));
-            const std::string vip = setting_of(stored.spec, "vip");
-            TRY_VOID(change(&stored));
-            stored.write_to(keyring);
-            move_api_name(vip, setting_of(stored.spec, "vip"), &keyring->names);
-            return {};
-        };
-        TRY_VOID(retry_for(kMaxCheckTime, [&] { return change_keyring(host_, edit); }));
-        return {};
+        return change_stored_spec(host_, [&](StoredSpec* stored) {
+            return stored->finish(plan_.record, plan_.from, commits);
+        });
     }
 
     // Returns the report of the restarted node.
@@ -286,12 +273,7 @@ base::Result<RolloutOptions> with_file_read(RolloutOptions options) {
 }  // namespace
 
 base::Status print_spec(const MasterHost& host, bool as_json) {
-    auto keyring = stored_keyring(host);
-    if (!keyring) {
-        say("this is this node's copy: {}", keyring.error().message);
-        TRY(keyring, host.files().open_keyring());
-    }
-    TRY(const StoredSpec stored, StoredSpec::from(*keyring));
+    TRY(const StoredSpec stored, read_stored_spec(host));
     if (as_json)
         fmt::print("{}\n", json_of(stored.spec));
     else
@@ -312,6 +294,7 @@ base::Status print_spec_diff(const MasterHost& host, const RolloutOptions& optio
 }
 
 base::Status roll_out(const MasterHost& host, const RolloutOptions& options) {
+    TRY_VOID(host.check_not_standby());
     TRY(const RolloutOptions complete, with_file_read(options));
     if (!options.dry_run) TRY_VOID(Rollout(host, complete).make_room());
     Rollout rollout(host, complete);

@@ -11,7 +11,6 @@ struct RolloutOptions : RollingOptions {
     std::optional<api::Release> release;  // raises the Kubernetes version, which `file` cannot
     bool resets_overrides = false;
     bool restarts_all = false;  // also the nodes whose configuration does not change
-    bool resumes = false;       // takes all of the above from the recorded rollout
 };
 
 // From the datastore. Without a quorum, it says so and prints this node's copy.

@@ -75,6 +75,10 @@ SettingClass class_of(std::string_view key) {
     return SettingClass::kFree;
 }
 
+std::vector<std::string> issuers_of(const Spec& spec) {
+    return values_in_effect(spec, {"service-account-issuer", SettingClass::kStaged, nullptr});
+}
+
 bool exceeds_quota(const Spec& spec, double database_bytes) {
     const double quota = std::strtod(setting_of(spec, kQuotaKey).c_str(), nullptr);
     return quota > 0 && quota <= database_bytes;

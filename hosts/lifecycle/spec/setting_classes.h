@@ -19,4 +19,7 @@ std::vector<std::string> setting_hazards(const Spec& from, const Spec& to, doubl
 inline constexpr const char* kQuotaKey = "quota-backend-bytes";
 bool exceeds_quota(const Spec& spec, double database_bytes);
 
+// The service account issuers that are accepted. The first one signs.
+std::vector<std::string> issuers_of(const Spec& spec);
+
 }  // namespace tools

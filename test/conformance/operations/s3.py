@@ -32,6 +32,8 @@ faults: dict[str, list[int]] = {}
 class Proxy(https_server.Json):
     def forward(self) -> None:
         body = self.rfile.read(int(self.headers.get("content-length", 0)))
+        if key := self.headers["x-amz-server-side-encryption-aws-kms-key-id"]:
+            requests.append(f"{self.command} {self.headers['x-amz-server-side-encryption']} {key}")
         requests.append(line := f"{self.command} {self.path}")
         status = next((left.pop(0) for pattern, left in faults.items() if left and re.search(pattern, line)), None)
         headers, reply = [], b" \n<Error><Code>InternalError</Code><Message>injected</Message></Error>"
@@ -143,6 +145,20 @@ def a_multipart_upload_survives_faults_or_is_aborted() -> None:
     wait_for_uploads(1)
 
 
+def an_upload_can_request_server_side_encryption() -> None:
+    overrides, save = node.dir / "overrides.yaml", ("snapshot", "save", "s3://backups/encrypted")
+    overrides.write_text("snapshot-s3-encryption: aes")
+    node.fails(*save, reason="expected AES256")
+    overrides.write_text("snapshot-s3-encryption: aws:kms:alias/a")
+    faults["POST /backups/encrypted"] = [403]  # this server has no KMS
+    node.fails(*save, reason="403")
+    equal(requests.count("POST aws:kms alias/a"), 1)
+    overrides.write_text("snapshot-s3-encryption: AES256")
+    node.coxctl(*save)
+    overrides.unlink()
+    node.coxctl("restore", "--in-place", "--dry-run", *listed(save[2]))
+
+
 def a_running_cluster_restores_from_the_bucket() -> None:
     url = uploads()[-1]
     node.kubectl("delete", "secret", "kept")
@@ -232,6 +248,7 @@ main(
         a_long_list_has_pages,
         a_failed_upload_alerts_and_is_retried,
         a_multipart_upload_survives_faults_or_is_aborted,
+        an_upload_can_request_server_side_encryption,
         a_running_cluster_restores_from_the_bucket,
         a_manual_snapshot_is_compressed_and_restores,
         a_proxy_gets_the_virtual_host,

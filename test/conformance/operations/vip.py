@@ -187,7 +187,14 @@ def an_ipv6_vip() -> None:
         node.coxctl("leave", "--force")
         node.run("ip", "address", "add", f"fd77::{i}/64", "dev", "eth0", "nodad")
     contains(a.coxctl("init", "--address=fd77::1", "--vip=fd77::2", check=False)[1], "already uses it")
-    a.coxctl("init", "--address=fd77::1", "--vip=fd77::9", "--set=service-cluster-ip-range: fd78::/112")
+    a.coxctl(
+        "init",
+        "--address=fd77::1",
+        "--vip=fd77::9",
+        "--set=service-cluster-ip-range: fd78::/112",
+        "--set=vip-patience: 999ms",
+    )
+    contains((a.dir / "state/vip/haproxy/config").read_text(), "inter 333ms")
     b.coxctl(*a.coxctl("token", "create").split()[1:])
     is_healthy(b, 2)
     contains((b.dir / "admin.kubeconfig").read_text(), "[fd77::9]:6443")

@@ -1,0 +1,29 @@
+#pragma once
+// An operation that changes all members together, such as a restore or a rotation of keys. It runs
+// in the engine as a RollingChange without steps. Blocking; main thread.
+
+#include <functional>
+
+#include "hosts/lifecycle/engine/rolling_change.h"
+
+namespace tools {
+
+struct JointChange {
+    std::string command;
+    // What `coxctl rollout resume` needs. None for a single transaction, which needs no record.
+    std::optional<std::vector<std::string>> record;
+    bool restarts_members = false;  // then it ends with the health gate
+    // Checks the preconditions, and returns the lines of --dry-run.
+    std::function<base::Result<std::string>()> plan;
+    // Optional. If it fails, it has changed nothing.
+    std::function<base::Status()> prepare;
+    // If it fails, the record stays.
+    std::function<base::Status()> commit;
+};
+
+base::Status run_joint_change(const MasterHost& host, const JointChange& change,
+                              const RollingOptions& options);
+// For an operation that was completed without the lock, because there was no quorum.
+base::Status drop_record(const MasterHost& host, const std::string& command);
+
+}  // namespace tools
