@@ -8,6 +8,7 @@
 #include "api/codec/bounded.h"
 #include "api/codec/envelope.h"
 #include "api/codec/json.h"
+#include "api/codec/reader.h"
 #include "api/codec/server_json.h"
 #include "api/names.h"
 #include "api/proto/custom.pb.h"
@@ -75,6 +76,23 @@ bool has_protobuf(std::string_view message_name) {
 }
 const char* form_of(const ResourceInfo& r) {
     return has_protobuf(r.message_name) ? kProtobuf : kJson;
+}
+
+// An aggregated API server's response is limited. One of stored objects is not, because the API
+// server has accepted those.
+constexpr std::size_t kMaxForeignBytes = std::size_t{32} << 20, kMaxForeignElements = 1'000'000;
+
+// Also true for any scale.
+bool is_of_other_server(const ResourceInfo& r) {
+    return !has_protobuf(r.message_name) && r.custom == nullptr;
+}
+
+base::Status check_elements(const ResourceInfo& r, std::string_view json) {
+    if (!is_of_other_server(r) || json.size() < 2 * kMaxForeignElements) return {};
+    Budget budget({.elements = kMaxForeignElements, .bytes = 8 * kMaxForeignBytes});
+    codec::Reader reader(json, 2 * kMaxJsonDepth, &budget);
+    if (reader.skip()) return {};
+    return base::unavailable("the response for " + r.qualified() + ": " + reader.error());
 }
 
 // A scale is a kind of its own, whatever it is of.
@@ -172,9 +190,12 @@ base::Result<std::optional<RawEvent>> take_event(const ResourceInfo& r, std::str
         return out;
     }
     const auto end = buffer->find('\n');
+    if (is_of_other_server(r) && std::min(end, buffer->size()) > kMaxForeignBytes)
+        return base::unavailable(fmt::format("a watch event exceeds {} bytes", kMaxForeignBytes));
     if (end == std::string::npos) return out;
     meta::WatchEvent event;
     TRY_VOID(from_server_json(buffer->substr(0, end), &event));
+    TRY_VOID(check_elements(r, event.object().raw()));
     buffer->remove_prefix(end + 1);
     out = RawEvent{event.type(), event.object().raw()};
     return out;
@@ -304,10 +325,15 @@ class DirectTransport final : public HttpTransport {
 
 class HttpClient final : public Client {
   public:
-    HttpClient(std::shared_ptr<HttpTransport> transport, base::Millis timeout)
-        : transport_(std::move(transport)), timeout_(timeout) {}
+    // `limited` is for the requests that may reach an aggregated API server.
+    HttpClient(std::shared_ptr<HttpTransport> transport, std::shared_ptr<HttpTransport> limited,
+               base::Millis timeout)
+        : transport_(std::move(transport)), limited_(std::move(limited)), timeout_(timeout) {}
 
-    void give_up() override { transport_->close(); }
+    void give_up() override {
+        transport_->close();
+        limited_->close();
+    }
 
     base::Task<ObjectPtr> get(const ResourceInfo& r, std::string ns, std::string name) override {
         return object(r, "GET", path_of(r, ns, name), {}, "");
@@ -438,7 +464,7 @@ class HttpClient final : public Client {
         net::Request request;
         request.target = std::move(path);
         request.headers.set("accept", kJson);
-        CO_TRY(auto response, co_await transport_->send(std::move(request), timeout_));
+        CO_TRY(auto response, co_await limited_->send(std::move(request), timeout_));
         if (response.status < 200 || response.status > 299)
             co_return error_of(response.status, response.text());
         co_return parse_json(response.text(), response_budget());
@@ -473,9 +499,11 @@ class HttpClient final : public Client {
             request.headers.set("content-type", content_type);
             request.body = net::share(std::move(body));
         }
-        CO_TRY(auto response, co_await transport_->send(std::move(request), timeout_));
+        HttpTransport& transport = is_of_other_server(r) ? *limited_ : *transport_;
+        CO_TRY(auto response, co_await transport.send(std::move(request), timeout_));
         if (response.status < 200 || response.status > 299)
             co_return error_of(response.status, response.text());
+        CO_TRY_VOID(check_elements(r, response.text()));
         co_return std::string(response.text());
     }
 
@@ -489,6 +517,7 @@ class HttpClient final : public Client {
     }
 
     std::shared_ptr<HttpTransport> transport_;
+    std::shared_ptr<HttpTransport> limited_;
     base::Millis timeout_;
     std::string term_;
 };
@@ -509,14 +538,17 @@ std::shared_ptr<Client> make_http_client(base::Loop& loop, net::ClientOptions op
                                          base::Millis timeout, Credentials credentials) {
     // Each informer has a watch open: with HTTP/1.1 that would be a connection each.
     options.protocol = net::Protocol::kHttp2;
-    return make_http_client(
+    auto transport = std::make_shared<DirectTransport>(loop, options, credentials);
+    options.max_response_bytes = std::min(options.max_response_bytes, kMaxForeignBytes);
+    return std::make_shared<HttpClient>(
+        std::move(transport),
         std::make_shared<DirectTransport>(loop, std::move(options), std::move(credentials)),
         timeout);
 }
 
 std::shared_ptr<Client> make_http_client(std::shared_ptr<HttpTransport> transport,
                                          base::Millis timeout) {
-    return std::make_shared<HttpClient>(std::move(transport), timeout);
+    return std::make_shared<HttpClient>(transport, transport, timeout);
 }
 
 }  // namespace api

@@ -58,12 +58,20 @@ base::Task<void> list_all(std::shared_ptr<api::Client> client, std::string prefi
                           const Progress* progress, Input* input) {
     for (const Listed& listed : kListed) {
         std::string next;
-        do {
+        for (int limit = 500;;) {
             (*progress)(static_cast<double>(&listed - kListed) / std::size(kListed),
                         fmt::format("listing {}, {} objects so far", listed.resource, input->seen));
-            auto path = fmt::format("{}/{}/{}?limit=500", prefix, listed.version, listed.resource);
+            auto path =
+                fmt::format("{}/{}/{}?limit={}", prefix, listed.version, listed.resource, limit);
             api::add_query(&path, "continue", next);
             auto page = co_await client->get_json(std::move(path));
+            // The client limits the bytes and the elements of a response.
+            if (!page && limit > 1 &&
+                (page.error().code == base::Code::kResourceExhausted ||
+                 page.error().code == base::Code::kInvalidArgument)) {
+                limit /= 4;
+                continue;
+            }
             if (!page) {
                 const int code = api::http_status(page.error());
                 if (&listed == kListed || (code != 403 && code != 404))
@@ -75,7 +83,8 @@ base::Task<void> list_all(std::shared_ptr<api::Client> client, std::string prefi
             }
             next = text_at(*page, "/metadata/continue");
             CO_TRY_VOID(input->add(std::move(*page), listed.resource));
-        } while (!next.empty());
+            if (next.empty()) break;
+        }
     }
     co_return base::Status();
 }

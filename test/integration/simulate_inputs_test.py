@@ -95,6 +95,8 @@ def a_live_cluster_is_listed_with_a_credential_plugin():
     cluster = Cluster("--members", "1")
     objects = [manifest("v1", "Node", "a"), workload("web", 1), manifest("v1", "Secret", "login")]
     objects += [manifest("scheduling.k8s.io/v1", "PriorityClass", f"p{i:03}", value=i) for i in range(501)]
+    for one in objects[3::10]:
+        one["description"] = "d" * 700_000  # more than one response may have
     objects[1]["spec"]["template"]["spec"]["priorityClassName"] = "p500"
     cluster.kubectl("create", "--validate=false", "-f", "-", stdin="\n".join(map(json.dumps, reversed(objects))))
     cluster.kubectl("create", "serviceaccount", "viewer")

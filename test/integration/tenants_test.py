@@ -65,6 +65,7 @@ def responses_and_derived_objects_take_little_memory() -> None:
     for name, share in (
         ("responses /openapi/v2 description parameters", 1),
         ("responses /apis/mock.test/v1 resources", 1),
+        (f"responses {responses.LISTED} items emptied", 1),
         ("responses /admit warnings emptied", 1),
         ("responses /admit causes emptied", 1),
         ("responses /convert list", 1),

@@ -12,6 +12,8 @@ from amplification.growth import Map, choices, grown
 from amplification.plane import Plane, Trial
 
 GROUP, CUSTOM = "/apis/mock.test/v1", "/apis/a.test/v2/things"
+# The namespace controller lists it.
+LISTED = GROUP + "/namespaces/listed/things"
 # For one field, and for each of two.
 BYTES, ELEMENTS = 12_000_000, 4000
 OPERATION = {
@@ -27,6 +29,7 @@ THING = {
 # By the path that returns them.
 DOCUMENTS: dict[str, dict[str, Any]] = {
     GROUP: {"resources": [{"name": "r~", "kind": "R", "verbs": ["get"]}]},
+    LISTED: {"metadata": {"resourceVersion": "1"}, "items": [{"metadata": {"name": "n~", "finalizers": ["f~"]}}]},
     "/openapi/v3": {"paths": Map({"p~": {"serverRelativeURL": "text"}})},
     "/openapi/v2": {
         "paths": Map({GROUP + "/r~": {"get": OPERATION}}),
@@ -58,6 +61,10 @@ class Mock(https_server.Json):
     def do_GET(self, request: dict[str, Any] | None = None) -> None:
         path = self.path.split("?")[0]
         text = pending.pop(path, None) or grown(DOCUMENTS.get(path, {}), (), 0)
+        if path == GROUP and LISTED in pending:
+            text = json.dumps(
+                {"resources": [{"name": "things", "kind": "T", "namespaced": True, "verbs": ["list", "delete"]}]}
+            )
         if request:
             metadata = json.dumps(request.get("objects", [{}])[0].get("metadata"))
             text = text.replace("UID", request["uid"]).replace('"METADATA"', metadata, 1)
@@ -109,6 +116,15 @@ def respond(plane: Plane, port: int, path: str, chosen: Sequence[str], emptied: 
         spec |= {"insecureSkipTLSVerify": True, "service": {"namespace": "default", "name": "mock", "port": port}}
         made = plane.create("/apis/apiregistration.k8s.io/v1/apiservices", "v1.mock.test", spec=spec)
         eventually("the server is probed", lambda: "Passed" in str(plane.api.get(made)), 120)
+        if path == LISTED:
+            eventually(
+                "the last one is gone",
+                lambda: plane.post("/api/v1/namespaces", {"metadata": {"name": "listed"}}) == 201,
+                120,
+            )
+            plane.api.expect(200, "DELETE", "/api/v1/namespaces/listed")
+            eventually("it is listed", lambda: not pending, 120)
+            plane.settle()
     assert not pending, f"{path} was not requested"
     if made:
         plane.api.expect(200, "DELETE", made)
