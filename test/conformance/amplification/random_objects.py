@@ -28,13 +28,18 @@ EXCLUDED = re.compile("admissionregistration|apiextensions|apiregistration|flowc
 LABEL_FIELDS = ("labels", "matchLabels", "selector")
 
 
+def grown(example: Object, chosen: Fields, size: float) -> str:
+    """`size` is each field's share of the size limit."""
+    return str(scaling.grown(example, chosen, size * len(chosen), True))
+
+
 def live(plane: Plane, parts: list[Part], size: float, share: float) -> int:
     name, sent, made = next(NAMESPACES), 0, []
     namespace = plane.add_namespace(name)
     quota = plane.create(namespace + "/resourcequotas", "quota", spec=QUOTA)
     eventually("the quota is counted", lambda: plane.api.expect(200, "GET", quota)["status"].get("used"))
     for collection, example, chosen in parts:
-        path, body = collection.replace("/n/", f"/{name}/"), scaling.grown(example, chosen, size * share, True)
+        path, body = collection.replace("/n/", f"/{name}/"), grown(example, chosen, size * share)
         plane.api.send("POST", path, JSON, body)
         made.append(path + "/a")
         if "status" in example:
@@ -68,6 +73,13 @@ def related(example: Object) -> Object:
     return out
 
 
+def without_nesting(value: Any) -> Any:
+    """A list of such elements is much longer at the same size."""
+    if not isinstance(value, list) or not isinstance(value[0], dict):
+        return value
+    return [{key: member for key, member in value[0].items() if not isinstance(member, (list, dict))}]
+
+
 def random_part(plane: Plane, dice: random.Random, path: str, donors: list[Object], size: float) -> Part:
     """Mixes examples, and grows several fields at once, as far as the server accepts the result."""
 
@@ -93,12 +105,13 @@ def random_part(plane: Plane, dice: random.Random, path: str, donors: list[Objec
     chosen: Fields = []
     wanted, order = dice.choice([2, 3, 5, 12]), dice.sample(list(groups.values()), len(groups))
     if dice.random() < 0.5:
-        # A field with those that contain it, which are often read by nested loops.
+        # A field, those that contain it, and its neighbors are often read by nested loops.
         anchor = order[0][0][0]
-        order.sort(key=lambda group: anchor[: len(group[0][0])] != group[0][0])
+        order.sort(key=lambda group: (anchor[: len(group[0][0])] != group[0][0], anchor[:2] != group[0][0][:2]))
     for group in order:
-        if len(chosen) < wanted and is_valid(scaling.grown(example, chosen + group, size, True)):
-            chosen += group
+        forms = [[(field, without_nesting(value)) for field, value in group]] * (dice.random() < 0.7) + [group]
+        if len(chosen) < wanted:
+            chosen += next((form for form in forms if is_valid(grown(example, chosen + form, size))), [])
     return path, example, chosen
 
 
@@ -116,7 +129,7 @@ def trials(plane: Plane, first_seed: int) -> Iterator[tuple[str, Trial]]:
     weights = [len(examples[kind]) for kind in kinds]
     for seed in itertools.count(first_seed):
         dice, parts, words = random.Random(seed), [], []
-        size = dice.choice([0.1, 0.2, 0.4])
+        size = dice.choice([0.03, 0.06, 0.15])
         for kind in dict.fromkeys([dice.choice(kinds), *dice.choices(kinds, weights)]):
             parts.append(random_part(plane, dice, paths[kind], examples[kind], size))
             words += [kind.split()[1], *(scaling.label(path) for path, _ in parts[-1][2])]

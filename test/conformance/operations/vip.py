@@ -121,11 +121,13 @@ def a_lost_reload_is_repeated() -> None:
     holder.run("sh", "-c", f"kill -KILL $(cat {files}/pid)")
     config = (files / "haproxy/config").read_text()
     (files / "haproxy/config").write_text(re.sub(".*(server m3|/digest).*\n", "", config))
-    holder.run("sh", "-c", f"kill -USR2 $(cat {files}/haproxy/pid)")
-    eventually(
-        "HAProxy lacks m3",
-        lambda: contains(a.coxctl("doctor", "--timeout=20s", check=False)[1], "no connections to m3") is None,
-    )
+
+    def reload() -> bool:
+        # This signal can be lost too.
+        holder.run("sh", "-c", f"kill -USR2 $(cat {files}/haproxy/pid)")
+        return contains(a.coxctl("doctor", "--timeout=20s", check=False)[1], "no connections to m3") is None
+
+    eventually("HAProxy lacks m3", reload, 90)
     (files / "haproxy/config").write_text(config)
     holder.start_again()
     served_by(a, b, c)
