@@ -8,6 +8,7 @@
 
 #include "api/codec/types.h"
 #include "api/codec/wire.h"
+#include "api/util.h"
 #include "base/crc32c.h"
 #include "base/shared_cache.h"
 
@@ -52,9 +53,12 @@ struct Borrower {
     void operator()(Message* message) const {
         return_spec(*lender, message);
         delete message;
+        CHECK(!checksum || checksum == base::crc32c(stable_bytes(*lender)),
+              "a shared spec of a {} was changed", lender->GetTypeName());
     }
 
     ObjectPtr lender;
+    std::optional<std::uint32_t> checksum;
 };
 
 bool merge_bytes(std::string_view bytes, Message* out) {
@@ -171,7 +175,12 @@ std::shared_ptr<Message> with_spec_of(const ObjectPtr& lender, std::unique_ptr<M
     const auto* field = spec_access(codec::type_info(*object));
     CHECK(field != nullptr && field->is_set(*lender));
     point_to(field->nested(*lender), *field, object.get());
-    return {object.release(), Borrower{lender}};
+    // A check costs more than the loan saves. A prime period also samples a periodic load.
+    constexpr unsigned kLoansPerCheck = 127;
+    thread_local unsigned loans = 0;
+    Borrower borrower{lender};
+    if (loans++ % kLoansPerCheck == 0) borrower.checksum = base::crc32c(stable_bytes(*lender));
+    return {object.release(), std::move(borrower)};
 }
 
 void return_spec(const Message& lender, Message* object) {

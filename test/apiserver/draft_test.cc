@@ -132,6 +132,18 @@ TEST(SharedSpec, IsNotChangedByAMutatingWebhook) {
     EXPECT_TRUE(api::same(*old, pod));
 }
 
+TEST(SharedSpecDeathTest, AWriteThroughALoanIsCaught) {
+    const auto old = std::make_shared<api::core::Pod>();
+    old->mutable_spec();
+    const auto write = [&] {
+        for (int i = 0; i < 1000; ++i)
+            static_cast<api::core::Pod&>(*api::with_spec_of(old, api::clone(*old)))
+                .mutable_spec()
+                ->set_priority(i);
+    };
+    EXPECT_DEATH(write(), "a shared spec of a .*Pod was changed");
+}
+
 class Updates : public RegistryTest {
   protected:
     void load(const api::ResourceInfo& resource) {
