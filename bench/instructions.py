@@ -2,7 +2,7 @@
 """Counts the instructions that one member executes for each kind of request, with callgrind.
 
 The counts cover all threads in user space, the controllers and the scheduler included. What the member executes at rest
-in the same time is subtracted, so they barely depend on the machine's speed or load."""
+in the same time is subtracted. Two runs can still differ by a tenth; a higher --count narrows that."""
 
 import argparse
 import copy
@@ -26,6 +26,7 @@ ROUNDS = 3  # their median leaves out periodic work
 CORE = "/api/v1/namespaces/default"
 LEASES = "/apis/coordination.k8s.io/v1/namespaces/default/leases"
 MERGE = "application/merge-patch+json"
+TABLE = "application/json;as=Table;g=meta.k8s.io;v=v1"
 STRATEGIC = "application/strategic-merge-patch+json"
 
 
@@ -37,11 +38,12 @@ class Request:
     path: str
     body: object = None
     content_type: str = "application/json"
+    accept: str = "application/vnd.kubernetes.protobuf,application/json"
 
     def send(self, api: Api, number: int) -> None:
         headers = {
             "Content-Type": self.content_type,
-            "Accept": "application/vnd.kubernetes.protobuf,application/json",
+            "Accept": self.accept,
             "User-Agent": "kubelet" if self.path.endswith("/status") else "controller",
         }
         body = None if self.body is None else json.dumps(self.body).replace("#", f"{number:03}")
@@ -72,6 +74,8 @@ def pod_requests(size: str, containers: int, variables: int) -> dict[str, Reques
         "first status patch": ready("False"),
         "later status patch": ready("True"),
         "label patch": Request("PATCH", path, {"metadata": {"labels": {"tier": "old"}}}, MERGE),
+        "table of ten": Request("GET", CORE + "/pods?limit=10", accept=TABLE),
+        "JSON list of ten": Request("GET", CORE + "/pods?limit=10", accept="application/json"),
         "delete": Request("DELETE", path + "?gracePeriodSeconds=0"),
     }
     return {f"{size} pod: {step}": request for step, request in steps.items()}
@@ -175,6 +179,7 @@ def main() -> None:
     valgrind = ["valgrind", "--tool=callgrind", "--instr-atstart=no", "--fair-sched=yes"]
     valgrind += [f"--callgrind-out-file={directory}/profile", f"{directory}/coxswain"]
     flags = ["--config", f"{cluster.dir}/m1/config.yaml", "--role-isolation=none", "--api-workers=1"]
+    flags += ["--node-startup-grace-period=24h"]  # its Node has no kubelet
     log = directory / "log"
     with log.open("w") as output, subprocess.Popen([*valgrind, "server", *flags], stderr=output) as server:
         try:
