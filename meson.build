@@ -195,15 +195,17 @@ if with_tests
   # Optimizing a test takes longer than running it.
   dep_gtest = declare_dependency(dependencies: dep_gtest, compile_args: ['-O0', '-U_FORTIFY_SOURCE'])
   dep_gmock = dependency('gmock', include_type: 'system', default_options: others)
-  python = find_program('python3')
 endif
 
 # Every #include names its file from the top of the tree, so an include line shows the room it reaches into.
 inc_root = include_directories('.')
 
+# Meson's own interpreter. The one in PATH can be a version manager's script, which starts ten times as slowly.
+python = import('python').find_installation()
+
 joined = get_option('joined') and not meson.is_subproject()
 # Each unit parses its headers and optimizes their inline functions again, so a few large units cost least.
-join = [find_program('tools/join_sources.py'), meson.project_build_root(), '14000']
+join = [python, files('tools/join_sources.py'), meson.project_build_root(), '14000']
 if joined
   # Both would take a file's neighbours in its unit for a part of it.
   add_project_arguments(cpp.get_supported_arguments(['-Wno-shadow', '-Wno-subobject-linkage']), language: 'cpp')

@@ -52,13 +52,18 @@ class File:
         """Private names that mean nothing else in this file."""
         return (self.unnamed | self.aliases.keys()).difference(self.qualified, *(header.used for header in self.headers))
 
+    @functools.cached_property
+    def declared_by_headers(self):
+        return set().union(*(header.declared for header in self.headers))
+
     def clashes(self, later):
         """Names that would mean something else if `later` followed this file."""
         alike = {name for name, meant in self.aliases.items() & later.aliases.items() if self.unnamed.isdisjoint(USED.findall(meant))}
-        return (self.private & (later.used | later.brings(self)) | later.private & self.brings(later)) - alike
+        return (self.private & later.used | later.brings(self) | self.brings(later)) - alike
 
     def brings(self, other):
-        return set().union(*(header.declared for header in self.headers - other.headers))
+        """Private names of `other` that a header declares which only this file includes."""
+        return {name for name in other.private & self.declared_by_headers if any(name in header.declared for header in self.headers - other.headers)}
 
 
 read = functools.cache(File)
