@@ -10,6 +10,7 @@
 #include "api/util.h"
 #include "base/clock.h"
 #include "base/metrics.h"
+#include "controllers/nodes/heartbeat_backlog.h"
 #include "controllers/patches.h"
 
 namespace controllers {
@@ -93,6 +94,12 @@ bool has_own_eviction_taint(const Node& node) {
     });
 }
 
+// A kubelet renews after a quarter of the duration. Both times are from the node's own clock.
+bool has_missed_renewal(const Lease& before, const Lease& now) {
+    const auto gap_s = now.spec().renewtime().seconds() - before.spec().renewtime().seconds();
+    return 2 * gap_s >= std::max(now.spec().leasedurationseconds(), 1);
+}
+
 class NodeLifecycle final : public api::Controller {
   public:
     NodeLifecycle(base::Loop& loop, std::shared_ptr<api::Client> client, api::Informers& informers,
@@ -104,11 +111,13 @@ class NodeLifecycle final : public api::Controller {
           pods_(informers.of<Pod>()),
           events_(events),
           grace_(grace),
+          backlog_(grace),
           eviction_(eviction) {
         index_by_node(pods_);
         watch_own(nodes_);
-        leases_.on_change([this](const api::ObjectPtr&, const api::ObjectPtr& now) {
-            if (now != nullptr && api::meta_of(*now).namespace_() == kNodeLeases) on_renewal(*now);
+        leases_.on_change([this](const api::ObjectPtr& before, const api::ObjectPtr& now) {
+            if (now != nullptr && api::meta_of(*now).namespace_() == kNodeLeases)
+                on_renewal(api::as<Lease>(before).get(), *api::as<Lease>(now));
         });
         nodes_.on_change([this](const api::ObjectPtr& before, const api::ObjectPtr& now) {
             const std::string name = api::key_of(now != nullptr ? *now : *before);
@@ -142,9 +151,15 @@ class NodeLifecycle final : public api::Controller {
         bool lost = false;
     };
 
-    void on_renewal(const api::Message& lease) {
+    // `before` is null for a new Lease.
+    void on_renewal(const Lease* before, const Lease& lease) {
         const auto known = health_.find(api::meta_of(lease).name());
         if (known == health_.end()) return;
+        if (before != nullptr && !known->second.has_standing_lease &&
+            has_missed_renewal(*before, lease))
+            if (const auto node = nodes_.get_as<Node>(known->first);
+                node != nullptr && ready_status(*node) == "True")
+                backlog_.note_late_renewal(known->first, base::steady_now());
         known->second.lease_version = api::meta_of(lease).resourceversion();
         known->second.seen = base::steady_now();
         known->second.alive = true;
@@ -210,7 +225,7 @@ class NodeLifecycle final : public api::Controller {
     base::Millis time_to_next_check(const Node& node, const Health& health) const {
         const auto period = std::clamp(grace_ / 8, base::Millis(50), base::Millis(5000));
         const auto now = base::steady_now();
-        const auto deadline = health.seen + grace_;
+        const auto deadline = backlog_.deadline(health.seen);
         const auto due = ready_status(node) == "True" && deadline > now ? deadline : now + period;
         const auto grid = period / 20;
         return std::chrono::ceil<base::Millis>(due - now + grid - due.time_since_epoch() % grid);
@@ -277,7 +292,9 @@ class NodeLifecycle final : public api::Controller {
             health.alive = !fresh;
         }
         const bool silent =
-            now - health.seen > (ready == nullptr ? eviction_.startup_grace : grace_);
+            now > (ready == nullptr            ? health.seen + eviction_.startup_grace
+                   : ready->status() == "True" ? backlog_.deadline(health.seen)
+                                               : health.seen + grace_);
         if (silent) health.alive = false;
         return silent;
     }
@@ -332,6 +349,7 @@ class NodeLifecycle final : public api::Controller {
     api::Informer& pods_;
     api::EventRecorder& events_;
     base::Millis grace_;
+    HeartbeatBacklog backlog_;
     const NodeEvictionSettings eviction_;
     std::map<std::string, Health> health_;
     // Of the cached nodes without kExcludeDisruption.

@@ -4,7 +4,11 @@
 
 #include "api/proto/coordination_v1.pb.h"
 #include "api/status.h"
+#include "apiserver/server.h"
+#include "base/virtual_time.h"
+#include "controllers/nodes/heartbeat_backlog.h"
 #include "controllers/nodes/pod_gc.h"
+#include "test/apiserver/live_store.h"
 #include "test/controllers/fixture.h"
 
 namespace {
@@ -114,6 +118,77 @@ TEST_F(NodeLifecycleTest, WhenAllNodesAreSilentNoPodIsEvicted) {
         co_await others.stop();
         co_await stop();
     });
+}
+
+// The server has restarted, and hears one of its kubelets every second. The last node has failed.
+TEST_F(NodeLifecycleTest, NodesThatWaitToBeHeardStayReady) {
+    constexpr int kNodes = 100;
+    constexpr base::Millis kGrace{50'000};
+    base::VirtualTime time(1);
+    apiserver::ApiServerOptions options;
+    options.insecure = true;
+    const auto store = std::make_shared<test::LiveStore>();
+    bool is_done = false;
+    const auto body = [&]() -> base::Awaitable<void> {
+        apiserver::ApiServer server(time.loop(), store, options);
+        EXPECT_TRUE(server.start());
+        EXPECT_TRUE(co_await test::eventually([&] { return server.ready(); }));
+        const auto client = server.make_client(apiserver::User::internal("test"));
+        std::vector<api::Ptr<Lease>> leases;
+        for (int i = 0; i < kNodes; ++i) {
+            const auto first = lease("n" + std::to_string(i));
+            first->mutable_spec()->set_leasedurationseconds(40);
+            *first->mutable_spec()->mutable_renewtime() = api::to_micro_time(api::wall_now());
+            EXPECT_TRUE(co_await client->create<Node>(node(first->metadata().name())));
+            leases.push_back(*co_await client->create<Lease>(first));
+        }
+        (void)co_await base::sleep_for(base::Millis(20'000));
+        api::Informers informers(time.loop(), client, test::small_caches);
+        api::EventRecorder events(time.loop(), client, {});
+        const auto controller =
+            controllers::make_node_lifecycle(time.loop(), client, informers, events, kGrace);
+        std::set<std::string> marked;
+        informers.of<Node>().on_change([&](const auto&, const api::ObjectPtr& now) {
+            if (api::as<Node>(*now).status().conditions(0).status() != "True")
+                marked.insert(api::meta_of(*now).name());
+        });
+        informers.start();
+        (void)co_await informers.wait_synced();
+        controller->start();
+        for (int second = 0; second < kNodes - 1 + 10; ++second) {
+            (void)co_await base::sleep_for(base::Millis(1000));
+            if (second == kNodes - 1) EXPECT_EQ(marked, std::set<std::string>());
+            for (int i = second % 10; i <= std::min(second, kNodes - 2); i += 10) {
+                const auto next = api::copy(*leases[i]);
+                *next->mutable_spec()->mutable_renewtime() = api::to_micro_time(api::wall_now());
+                leases[i] = *co_await client->update<Lease>(next);
+            }
+        }
+        EXPECT_EQ(marked, std::set<std::string>{"n99"});
+        co_await controller->stop();
+        co_await informers.stop();
+        co_await server.stop(base::Millis(0));
+    };
+    boost::asio::co_spawn(time.loop().context(), body(),
+                          [&](const std::exception_ptr& failure) { is_done = !failure; });
+    EXPECT_TRUE(time.run_until([&] { return is_done; }, std::chrono::minutes(5)));
+}
+
+TEST(HeartbeatBacklog, NeedsManyNodesAndDelaysByAtMostThreeGracePeriods) {
+    const base::Millis grace(40'000);
+    const base::SteadyTime seen;
+    const auto deadline_after = [&](int nodes, int every_s) {
+        controllers::HeartbeatBacklog backlog(grace);
+        for (int i = 0; i < 300; ++i) {
+            const auto now = seen + std::chrono::seconds(i * every_s);
+            if (now > backlog.deadline(seen)) break;
+            backlog.note_late_renewal(std::to_string(i % nodes), now);
+        }
+        return backlog.deadline(seen) - seen;
+    };
+    EXPECT_EQ(deadline_after(9, 1), grace);
+    EXPECT_EQ(deadline_after(100, 2), grace);
+    EXPECT_EQ(deadline_after(100, 1), 4 * grace);
 }
 
 TEST(EvictionPause, GrowsWithThePartOfTheNodesThatIsLost) {
