@@ -59,6 +59,19 @@ std::int64_t seconds_of(const ASN1_TIME* time) {
     return ASN1_TIME_to_tm(time, &parts) == 1 ? timegm(&parts) : 0;
 }
 
+// The SHA-256 of each certificate, in order. `sent` may be null. Empty if OpenSSL fails.
+std::string chain_digests(X509* certificate, STACK_OF(X509) * sent) {
+    std::string out;
+    for (int i = -1; i < std::max(sk_X509_num(sent), 0); ++i) {
+        unsigned char digest[EVP_MAX_MD_SIZE];
+        unsigned size = 0;
+        const X509* const one = i < 0 ? certificate : sk_X509_value(sent, i);
+        if (X509_digest(one, EVP_sha256(), digest, &size) != 1) return {};
+        out.append(digest, digest + size);
+    }
+    return out;
+}
+
 // Answers when the first certificate of the chain ends.
 base::Result<std::int64_t> use_certificate(SSL_CTX* ctx, const PemSource& cert_source,
                                            const PemSource& key_source) {
@@ -217,6 +230,7 @@ base::Status TlsContext::load() {
     SSL_CTX_free(context_);  // sessions that live hold their own reference
     context_ = ctx.release();
     ++generation_;
+    verified_.clear();
     stamp_ = before;
     end_ = next_end_;
     warned_ = 0;
@@ -355,6 +369,11 @@ std::optional<std::int64_t> TlsContext::trusted_until(X509* certificate, STACK_O
     CHECK(server_, "only a server verifies client certificates");
     X509_STORE* store = as_front_proxy ? front_proxy_cas_.get() : SSL_CTX_get_cert_store(context_);
     if (store == nullptr) return std::nullopt;
+    const std::int64_t now = std::time(nullptr);
+    const std::string digests = chain_digests(certificate, sent);
+    std::string key = (as_front_proxy ? "p" : "c") + digests;
+    if (const auto* known = verified_.find(key); known && known->first <= now && now < known->second)
+        return known->second;
     const std::unique_ptr<X509_STORE_CTX, Free<X509_STORE_CTX_free>> chain(X509_STORE_CTX_new());
     const bool is_trusted = chain &&
                             X509_STORE_CTX_init(chain.get(), store, certificate, sent) == 1 &&
@@ -366,6 +385,7 @@ std::optional<std::int64_t> TlsContext::trusted_until(X509* certificate, STACK_O
     const STACK_OF(X509)* all = X509_STORE_CTX_get0_chain(chain.get());
     for (int i = 0; i < sk_X509_num(all); ++i)
         until = std::min(until, seconds_of(X509_get0_notAfter(sk_X509_value(all, i))));
+    if (!digests.empty()) verified_.put(std::move(key), {now, until}, 0);
     return until;
 }
 

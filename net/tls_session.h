@@ -10,6 +10,7 @@
 #include <string>
 #include <string_view>
 
+#include "base/lru_cache.h"
 #include "base/result.h"
 #include "net/revocations.h"
 #include "net/tls.h"
@@ -54,7 +55,8 @@ class TlsContext {
 
     // Verifies a client's certificate against the current CAs, CRL and clock. `sent` holds the
     // intermediates that the client presented and may be null. Returns the earliest expiry in the
-    // chain, in seconds since 1970, or nullopt if the certificate is not trusted.
+    // chain, in seconds since 1970, or nullopt if the certificate is not trusted. It remembers a
+    // success until then, or until the files are loaded again.
     std::optional<std::int64_t> trusted_until(X509* certificate, STACK_OF(X509) * sent,
                                               bool as_front_proxy = false) const;
     // Whether the current net::Revocations contain it.
@@ -96,6 +98,9 @@ class TlsContext {
     Revocations revocations_;
     std::unique_ptr<X509_STORE, Free<X509_STORE_free>> front_proxy_cas_;
     std::uint64_t generation_ = 0;
+    // When each chain passed, and when it expires. A client presents the same one on every
+    // connection, and verifying it is a fifth of a handshake.
+    mutable base::LruCache<std::pair<std::int64_t, std::int64_t>> verified_{1 << 20};
     // Seconds since 1970; 0: no certificate.
     std::int64_t end_ = 0;
     std::int64_t next_end_ = 0;  // of what is being loaded

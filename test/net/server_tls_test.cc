@@ -120,6 +120,38 @@ TEST(ServerTls, OnlyTheLeafOfAValidChainNamesTheClient) {
     EXPECT_EQ(asked_as(server_tls(ClientAuth::kRequest), forged), "root unverified");
 }
 
+TEST(ServerTls, AVerifiedChainIsRememberedOnlyForItsCaAndItsIntermediates) {
+    const auto parsed = [](const KeyPair& pair) {
+        const BioPtr pem(BIO_new_mem_buf(pair.certificate.c_str(), -1));
+        return CertPtr(PEM_read_bio_X509(pem.get(), nullptr, nullptr, nullptr));
+    };
+    CertificateSpec spec;
+    spec.common_name = "intermediate";
+    spec.authority = true;
+    const KeyPair ca = issue_certificate(pki().ca, spec).value();
+    const CertPtr intermediate = parsed(ca);
+    const CertPtr leaf = parsed(client_named("bob", ca, std::chrono::hours(1)));
+    const std::string file = pki().dir + "/replaced-ca.crt";
+    const std::string other_ca = make_ca("other").value().certificate;
+    std::ofstream(file) << pki().ca.certificate;
+    ServerTls tls = server_tls(ClientAuth::kRequest);
+    tls.client_ca = {PemSource::from_file(file)};
+    tls.front_proxy_ca = PemSource::from_text(other_ca);
+    const auto context = TlsContext::for_server(tls).value();
+    STACK_OF(X509)* sent = sk_X509_new_null();
+    sk_X509_push(sent, intermediate.get());
+
+    const auto until = context->trusted_until(leaf.get(), sent);
+    EXPECT_TRUE(until);
+    EXPECT_EQ(context->trusted_until(leaf.get(), sent), until);
+    EXPECT_FALSE(context->trusted_until(leaf.get(), nullptr));
+    EXPECT_FALSE(context->trusted_until(leaf.get(), sent, true));
+    std::ofstream(file) << other_ca << "\n\n\n\n\n";
+    EXPECT_TRUE(context->reload_if_changed());
+    EXPECT_FALSE(context->trusted_until(leaf.get(), sent));
+    sk_X509_free(sent);
+}
+
 TEST(ServerTls, OnlySomeNamesAreLetIn) {
     ServerTls tls = server_tls(ClientAuth::kRequire);
     tls.allowed_names = {"m1", "m2"};
