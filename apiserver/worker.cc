@@ -127,8 +127,6 @@ void Worker::make_http_server() {
         flow_->set_cluster_id(store_probe_->cluster());
         return flow_->add_connection(std::move(connection), crowded);
     };
-    handlers.accepts_slowly = [this] { return flow_->accepts_slowly(); };
-    handlers.waits_for_room = [this] { return flow_->waits_for_room(); };
     http_ = std::make_unique<net::Server>(loop_, options().http, std::move(handlers));
 }
 

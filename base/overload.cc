@@ -13,8 +13,6 @@ constexpr double kHighCores = 0.3;
 constexpr std::size_t kHighMemoryPercent = 80;
 constexpr std::size_t kCriticalMemoryPercent = 92;
 constexpr std::size_t kHighReconnects = 10;
-// Twice the longest backoff of client-go's informers.
-constexpr std::chrono::minutes kLoadingAftermath{2};
 constexpr std::size_t kHighWriteBytes = 8 << 20;
 // 20,000 objects per second, after a burst of 100,000.
 constexpr std::chrono::microseconds kPerSyncedObject{50};
@@ -30,8 +28,6 @@ constexpr auto kOverloadRules = std::to_array<OverloadRule>({
     {Action::kPaceLargeWrites, "pace_large_writes", &Pressure::writes, Severity::kHigh},
     {Action::kBatchSyncs, "batch_syncs", &Pressure::syncs, Severity::kHigh},
     {Action::kFavorHandshakes, "favor_handshakes", &Pressure::reconnects, Severity::kHigh},
-    {Action::kAcceptSlowly, "accept_slowly", &Pressure::loading, Severity::kCritical},
-    {Action::kDeferConnections, "defer_connections", &Pressure::loading, Severity::kHigh},
     {Action::kLimitNodeQueue, "limit_node_queue", &Pressure::memory, Severity::kHigh},
     {Action::kShedBacklog, "shed_backlog", &Pressure::memory, Severity::kHigh},
     {Action::kRejectHeavyWriters, "reject_heavy_writers", &Pressure::memory, Severity::kHigh},
@@ -61,11 +57,6 @@ Severity memory_severity(std::size_t used, std::size_t limit) {
 
 Severity reconnect_severity(std::size_t kubelets_per_second) {
     return kubelets_per_second >= kHighReconnects ? Severity::kHigh : Severity::kNone;
-}
-
-Severity loading_severity(bool is_loading, std::chrono::nanoseconds since_loading) {
-    if (is_loading) return Severity::kCritical;
-    return since_loading < kLoadingAftermath ? Severity::kHigh : Severity::kNone;
 }
 
 Severity write_severity(std::size_t bytes_per_second) {

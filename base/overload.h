@@ -15,7 +15,6 @@ struct Pressure {
     Severity cpu = Severity::kNone;         // of one worker
     Severity memory = Severity::kNone;      // of the process
     Severity reconnects = Severity::kNone;  // of kubelets
-    Severity loading = Severity::kNone;     // of the watch cache, in a large cluster
     Severity writes = Severity::kNone;      // of large request bodies, to the process
     Severity syncs = Severity::kNone;       // of changes, on one controller
 };
@@ -26,8 +25,6 @@ Severity memory_severity(std::size_t used, std::size_t limit);
 // The most that may be in use without pressure.
 std::size_t memory_target(std::size_t limit);
 Severity reconnect_severity(std::size_t kubelets_per_second);
-// Critical while a large cache loads. Then high for a fixed time, in which clients reconnect.
-Severity loading_severity(bool is_loading, std::chrono::nanoseconds since_loading);
 Severity write_severity(std::size_t bytes_per_second);
 
 // Measures the pressure on one controller. Pure; one thread.
@@ -47,8 +44,6 @@ enum class Action : std::uint8_t {
     kPaceLargeWrites,
     kBatchSyncs,
     kFavorHandshakes,
-    kAcceptSlowly,
-    kDeferConnections,
     kLimitNodeQueue,
     kShedBacklog,
     kRejectHeavyWriters,

@@ -242,11 +242,8 @@ struct Server::Impl : ServerCore, std::enable_shared_from_this<Server::Impl> {
     void start_ticking();
     base::Status bind(Listener* listener, std::uint16_t number);
     std::size_t open_connections() const;
-    bool is_crowded() const;
-    bool waits_for_room();
-    void warn_of_limit(std::string_view doing);
+    void warn_of_limit();
     void accept(Listener* listener);
-    void accept_after(Listener* listener, base::Millis pause);
     void accept_waiting(Listener* listener);
     std::optional<ProxyHeader> read_proxy_header(tcp::socket& socket);
     void assign(const Listener* listener, tcp::socket socket);
@@ -340,48 +337,32 @@ std::size_t Server::Impl::open_connections() const {
     return open;
 }
 
-bool Server::Impl::is_crowded() const {
-    return open_connections() >= options.max_connections - options.max_connections / 20;
-}
-
-bool Server::Impl::waits_for_room() {
-    if (!handlers.waits_for_room || !is_crowded() || !handlers.waits_for_room()) return false;
-    warn_of_limit("delaying connections near");
-    return true;
-}
-
-void Server::Impl::warn_of_limit(std::string_view doing) {
+void Server::Impl::warn_of_limit() {
     const auto now = steady_clock::now();
     if (now < warn_at) return;
     warn_at = now + std::chrono::seconds(10);
     LOG_WARN("net",
-             "{}: {} the limit of {}. The limit is at most {}% of the open file limit of {}: raise "
-             "LimitNOFILE in the systemd unit, or ulimit -n",
-             options.name, doing, options.max_connections, options.max_percent_of_files,
+             "{}: refusing connections at the limit of {}. The limit is at most {}% of the open "
+             "file limit of {}: raise LimitNOFILE in the systemd unit, or ulimit -n",
+             options.name, options.max_connections, options.max_percent_of_files,
              base::max_open_files());
 }
 
 void Server::Impl::accept(Listener* listener) {
-    if (waits_for_room()) return accept_after(listener, base::Millis(10));
     listener->acceptor.async_accept(
         [self = shared_from_this(), listener](boost::system::error_code ec, tcp::socket socket) {
             if (!listener->acceptor.is_open()) return;
             if (!ec) {
                 self->assign(listener, std::move(socket));
-                if (self->handlers.accepts_slowly && self->handlers.accepts_slowly())
-                    return self->accept_after(listener, base::Millis(50));
                 self->accept_waiting(listener);
             } else if (ec != asio::error::connection_aborted) {
                 // Out of descriptors, most likely: try again when some may have been freed.
                 LOG_WARN("net", "{}: cannot accept: {}", self->options.name, ec.message());
-                return self->accept_after(listener, base::Millis(100));
+                return listener->pause.after(
+                    base::Millis(100), [impl = self.get(), listener] { impl->accept(listener); });
             }
             self->accept(listener);
         });
-}
-
-void Server::Impl::accept_after(Listener* listener, base::Millis pause) {
-    listener->pause.after(pause, [this, listener] { accept(listener); });
 }
 
 // At one for each iteration of a busy loop, new connections would wait in the kernel's queue, where
@@ -389,7 +370,7 @@ void Server::Impl::accept_after(Listener* listener, base::Millis pause) {
 // the loop no time for requests.
 void Server::Impl::accept_waiting(Listener* listener) {
     const int at_once = burst_credit > 0 ? 256 : 16;
-    for (int i = 0; i < at_once && !waits_for_room(); ++i) {
+    for (int i = 0; i < at_once; ++i) {
         boost::system::error_code ec;
         tcp::socket socket = listener->acceptor.accept(ec);
         if (ec) return;
@@ -421,11 +402,9 @@ std::optional<ProxyHeader> Server::Impl::read_proxy_header(tcp::socket& socket) 
 void Server::Impl::assign(const Listener* listener, tcp::socket socket) {
     const auto header = listener == &proxied ? read_proxy_header(socket) : ProxyHeader();
     if (!header) return;  // closes it
-    if (open_connections() >= options.max_connections) {
-        warn_of_limit("refusing connections at");
-        return;  // closes it
-    }
-    const bool crowded = is_crowded();
+    const std::size_t open = open_connections();
+    if (open >= options.max_connections) return warn_of_limit();  // closes it
+    const bool crowded = open >= options.max_connections - options.max_connections / 20;
     if (workers.empty()) {
         ++connection_count;
         return take(std::move(socket), crowded, header->client);

@@ -122,11 +122,6 @@ struct ServerHandlers {
     // is processed in the turns of the account that it returns. `crowded`: the server has 95% of
     // its max_connections.
     std::function<base::AccountPtr(std::weak_ptr<Connection>, bool crowded)> on_connection = {};
-    // While it returns true, the server accepts only 20 connections per second. The others wait in
-    // the kernel's queue, where they cost nothing. May be empty.
-    std::function<bool()> accepts_slowly = {};
-    // While it returns true, a crowded server accepts none at all. May be empty.
-    std::function<bool()> waits_for_room = {};
 };
 
 struct ServerOptions {

@@ -64,7 +64,6 @@ base::Awaitable<void> CacheSet::feed() {
     while (!tasks_.stopping()) {
         const auto began = base::steady_now();
         auto ended = co_await load_and_watch();
-        is_loading_many_ = false;
         if (tasks_.stopping()) co_return;
         staged_.clear();
         if (lacks_encryption_key(ended)) {
@@ -111,7 +110,6 @@ base::Task<std::int64_t> CacheSet::load() {
     } else {
         CO_TRY_VOID(co_await plan_pages(kEvents, kEventsEnd, &pages));
     }
-    is_loading_many_ = pages.size() > kManyPages;
     CO_TRY_VOID(co_await load_pages(std::move(pages), at));
     co_return at;
 }
@@ -275,7 +273,6 @@ base::Task<void> CacheSet::load_and_watch() {
     for (auto& [prefix, cache] : caches_)
         cache->assign(staged(*cache).assign({}));
     staged_.clear();
-    is_loading_many_ = false;
     become_ready(at);
     attach_followers();
     if (cache_at(kEvents).check_loaded()) co_return co_await follow();

@@ -170,8 +170,6 @@ class CacheSet {
     // previous content, so that a request in progress never finds them empty or half loaded.
     bool ready() const { return ready_; }
     std::int64_t revision() const { return revision_; }
-    // Whether the datastore is delivering enough objects to keep this loop busy for a while.
-    bool is_loading_many() const { return is_loading_many_ && !store_.lacks_leader(); }
 
     // Returns once the caches hold everything that was acknowledged before the call. Unavailable
     // after `timeout`.
@@ -263,7 +261,6 @@ class CacheSet {
     std::map<Waiter, base::UniqueFunction<void(bool)>> waiters_;
     std::uint64_t next_waiter_ = 0;
     bool ready_ = false;
-    bool is_loading_many_ = false;
     base::AccountPtr background_;
     // Cleared once an Event cannot be decrypted, which must keep the caches from becoming ready.
     bool may_load_late_ = true;

@@ -96,7 +96,6 @@ void Limits::tick() {
 
 FlowControl::FlowControl(base::Loop& loop, CacheSet& caches, Limits& limits)
     : loop_(loop),
-      caches_(caches),
       limits_(limits),
       turns_(std::make_shared<Turns>(loop)),
       handshakes_(internal_level(*turns_, "handshakes", kHandshakeWeight)),
@@ -141,11 +140,9 @@ FairQueue::NodePtr FlowControl::health_check_leaf(net::Connection& connection,
         "Load balancer health checks that were served ahead of other TLS handshakes.");
     // OpenSSL sends the server name as the first extension.
     constexpr std::size_t kHelloBytes = 512;
-    const std::string hello = connection.peek(kHelloBytes);
-    // The name is "<cluster ID>.invalid", but the ID is unknown until the watch cache has loaded.
-    if (hello.find(cluster_id_.empty() ? ".invalid" : cluster_id_) == hello.npos) return nullptr;
-    limits_.has_balancer = true;
-    if (cluster_id_.empty()) return nullptr;
+    // The name is "<cluster ID>.invalid". The ID is unknown until the watch cache has loaded.
+    if (cluster_id_.empty() || connection.peek(kHelloBytes).find(cluster_id_) == std::string::npos)
+        return nullptr;
     recognized.add();
     return health_checks_->child(address);
 }
@@ -165,19 +162,6 @@ base::AccountPtr FlowControl::add_connection(std::weak_ptr<net::Connection> conn
     auto out = std::make_shared<ClientConnection>(*this, std::move(connection));
     connections_.push_back(*out);
     return out;
-}
-
-// Handshakes and requests that can only wait would take most of the loop from the loading.
-bool FlowControl::accepts_slowly() {
-    if (!take(Action::kAcceptSlowly, pressure())) return false;
-    slowed_at_ = base::steady_now();
-    return true;
-}
-
-// After a restart, making room would end the handshakes of kubelets, which would only dial again.
-// But a load balancer's checks must not wait: it would close all of its connections.
-bool FlowControl::waits_for_room() const {
-    return !limits_.has_balancer && take(Action::kDeferConnections, pressure());
 }
 
 // Closes the oldest connections of a tenant that has more than a quarter of them.
@@ -262,12 +246,9 @@ void FlowControl::tick() {
 
 Pressure FlowControl::pressure() const {
     using namespace base::overload;
-    const auto since_loading =
-        slowed_at_ ? base::steady_now() - *slowed_at_ : std::chrono::nanoseconds::max();
     return {.cpu = cpu_severity(cores_, loop_.is_saturated()),
             .memory = memory_.severity(),
             .reconnects = reconnect_severity(limits_.kubelet_connections.rate()),
-            .loading = loading_severity(caches_.is_loading_many(), since_loading),
             .writes = write_severity(limits_.large_body_bytes.rate())};
 }
 

@@ -61,7 +61,6 @@ struct Limits {
     base::SharedCache<std::string> last_tenants{4 << 20};  // by address
     PerSecond kubelet_connections;
     PerSecond large_body_bytes;
-    std::atomic<bool> has_balancer = false;  // whose health checks have been seen
 };
 
 class FlowControl {
@@ -74,8 +73,6 @@ class FlowControl {
 
     // For net::ServerHandlers.
     base::AccountPtr add_connection(std::weak_ptr<net::Connection> connection, bool crowded);
-    bool accepts_slowly();
-    bool waits_for_room() const;
     // Makes the new ticket the current account. The caller must finish() it.
     std::shared_ptr<Ticket> add_request(RequestContext& context);
     void add_watch(Consumer& watch) { watches_.push_back(watch); }
@@ -134,7 +131,6 @@ class FlowControl {
     void make_room_for_connections();
 
     base::Loop& loop_;
-    const CacheSet& caches_;
     Limits& limits_;
     std::shared_ptr<Turns> turns_;
     Consumers requests_;
@@ -160,9 +156,8 @@ class FlowControl {
     // When the ledger's previous and current periods began, and the thread's CPU time then.
     std::array<std::pair<base::SteadyTime, std::chrono::nanoseconds>, 2> periods_;
     base::SteadyTime next_eviction_;
-    std::optional<base::SteadyTime> slowed_at_;  // when a connection last arrived during loading
-    std::chrono::nanoseconds cpu_time_{0};       // of the thread, at the last tick
-    double cores_ = 0;                           // its usage in the second before that
+    std::chrono::nanoseconds cpu_time_{0};  // of the thread, at the last tick
+    double cores_ = 0;                      // its usage in the second before that
 };
 
 }  // namespace apiserver::flow

@@ -115,8 +115,11 @@ void Ticket::join_flow(const std::string& resource) {
     const bool is_administrator = schema_->name() == "global-default" &&
                                   (context_->user.in_group("coxswain:cluster-admins") ||
                                    context_->user.in_group("kubeadm:cluster-admins"));
-    const Level& cpu_level =
-        is_administrator ? *control_.priorities().levels().at("exempt") : schema_->level();
+    // No controller starts before its caches are filled, and after a restart all nodes compete.
+    const bool fills_own_cache = is_own_ && info.verb == Verb::kList && info.namespace_.empty();
+    const Level& cpu_level = is_administrator || fills_own_cache
+                                 ? *control_.priorities().levels().at("exempt")
+                                 : schema_->level();
     constexpr std::size_t kLongestNamespace = 63;
     flow_node_ = cpu_level.cpu->child(flow_)->child(
         method.empty()       ? tenant
@@ -214,10 +217,13 @@ void Ticket::count_seats(std::int64_t sign) {
 
 base::Task<void> Ticket::take_seats(std::int64_t width) {
     wanted_width_ = width;
-    // When all kubelets list again, a retry would cost more than a place in the queue.
+    // When all kubelets reconnect, reading their retries would leave no time to serve any. So each
+    // request keeps its place, unless the kubelet itself has set a timeout.
     const bool is_node = payer_.user->starts_with("system:node:");
     const Pressure pressure{.memory = control_.memory().severity()};
     const bool may_overfill = is_node && !take(Action::kLimitNodeQueue, pressure);
+    const bool has_deadline = deadline_ != base::SteadyTime::max();
+    is_patient_ = may_overfill && (!has_deadline || context_->info.param("timeout").empty());
     const auto outcome = [&] {
         const auto seats = control_.seats();
         const Seats::LevelPtr& level = schema_->level().seats;
@@ -251,6 +257,7 @@ base::Task<void> Ticket::take_seats(std::int64_t width) {
         }
         if (!std::exchange(is_queued_, false)) co_return base::cancelled("the request has ended");
         metrics.queued.add(-1);
+        if (is_patient_ && has_deadline) deadline_ += base::steady_now() - waits_since_;
     }
     count_seats(1);
     if (std::exchange(was_dispatched_, true)) co_return base::Status();
@@ -304,6 +311,7 @@ void Ticket::check(base::SteadyTime now) {
     net::Exchange& exchange = *context_->exchange;
     if (is_waiting()) {
         if (exchange.closed()) return reject_if_waiting("cancelled");
+        if (is_patient_) return;
         if (now - waits_since_ >= wait_limit_) return reject_if_waiting("time-out");
     }
     if (waits_for_client_since_ && turns_awaited_ == 0 &&

@@ -101,6 +101,7 @@ class Ticket final : public Consumer {
     std::int64_t width_ = 0;  // of its claim; 0 without one
     bool is_queued_ = false;
     base::SteadyTime waits_since_;
+    bool is_patient_ = false;  // it waits without a limit, and its timeout does not run meanwhile
     // These two are under the lock of Seats, because any worker may grant the claim.
     Seats::Claim claim_;
     // Resumes take_seats() with "" for a grant, or with the reason for the rejection.

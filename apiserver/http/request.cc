@@ -90,6 +90,8 @@ class Worker::Request {
     void audit_latency(std::chrono::nanoseconds total) const;
 
   private:
+    // Fails with 503, or with 429 for a watch.
+    base::Task<void> wait_for_caches();
     // Authenticates and impersonates. Afterwards the context has the user that it acts as.
     base::Task<void> identify();
     base::Task<void> apply_impersonation();
@@ -176,7 +178,7 @@ base::Task<void> Worker::Request::dispatch() {
     const bool was_ready = worker_.caches_.ready();
     // A health check must not wait.
     if (was_ready && worker_.caches_.lags() && !is_health_check(context_->info))
-        CO_TRY_VOID(co_await worker_.caches_.catch_up());
+        CO_TRY_VOID(co_await wait_for_caches());
     const base::Status has_deadline = context_->ticket->set_deadline();
     CO_TRY_VOID(co_await identify());
     CO_TRY_VOID(has_deadline);
@@ -198,7 +200,7 @@ base::Task<void> Worker::Request::dispatch() {
         if (served) co_return base::Status();
     }
     if (!is_probe && !(was_ready && worker_.caches_.ready()))
-        CO_TRY_VOID(co_await worker_.wait_for_caches());
+        CO_TRY_VOID(co_await wait_for_caches());
     {
         const AccessRequest request = access_request(context_->info);
         auto decision = worker_.authorizer().decide(context_->user, request);
@@ -215,6 +217,14 @@ base::Task<void> Worker::Request::dispatch() {
     }
     if (context_->info.is_resource) co_return co_await dispatch_resource();
     co_return co_await serve_other();
+}
+
+// After 429, client-go resumes a watch. After any other status, it lists all objects again.
+base::Task<void> Worker::Request::wait_for_caches() {
+    constexpr int kRetryAfterSeconds = 3;
+    const base::Status loaded = co_await worker_.wait_for_caches();
+    if (loaded || context_->info.verb != Verb::kWatch) co_return loaded;
+    co_return api::too_many_requests(loaded.error().message, kRetryAfterSeconds);
 }
 
 base::Task<void> Worker::Request::identify() {
@@ -240,7 +250,7 @@ base::Task<void> Worker::Request::identify() {
 }
 
 base::Task<void> Worker::Request::apply_impersonation() {
-    CO_TRY_VOID(co_await worker_.wait_for_caches());
+    CO_TRY_VOID(co_await wait_for_caches());
     // The request has no seat yet, so nothing else bounds its calls to authorization webhooks.
     const Waiter waiter = Waiter::of_user(context_->user.name, context_->exchange->request());
     const auto permit = worker_.server_.impersonating_.acquire(waiter.holder, waiter.bytes);

@@ -40,29 +40,6 @@ TEST(CacheSet, OfLargeObjectsItLoadsAFewAtATime) {
         loop.context().run_one();
 }
 
-TEST(CacheSet, OnlyALargeLoadHoldsBackConnections) {
-    for (const int objects : {1'000, 12'000}) {
-        base::Loop loop("test");
-        FakeStore store;
-        store.revision = 7;
-        store.objects = objects;
-        CacheSet caches(loop, store);
-        bool held_back = false;
-        store.on_range = [&] { held_back = held_back || caches.is_loading_many(); };
-        store.on_history = [&] { EXPECT_EQ(caches.is_loading_many(), held_back); };
-        caches.start();
-        while (!caches.ready())
-            loop.context().run_one();
-        EXPECT_EQ(held_back, objects > 10'000);
-        EXPECT_FALSE(caches.is_loading_many());
-
-        bool stopped = false;
-        boost::asio::co_spawn(loop.context(), stop(caches, &stopped), boost::asio::detached);
-        while (!stopped)
-            loop.context().run_one();
-    }
-}
-
 TEST(CacheSet, WhoWaitsWhileItIsLoadedAgainIsToldThoughNothingWasWritten) {
     base::Loop loop("test");
     FakeStore store;

@@ -23,21 +23,18 @@ class FakeStore final : public test::MemoryStore {
     std::size_t largest_answer = 0;
     int seen = 0;
     bool is_drained = false;
-    std::function<void()> on_range = [] {};
     // What happened up to `revision`, and up to where that is compacted.
     std::vector<std::shared_ptr<const kvstore::Event>> history;
     std::int64_t compacted = 0;
     int asked_for_history = 0;
     // A watch of more revisions than this is cancelled after its first event, as by a timeout.
     std::int64_t revisions_in_time = INT64_MAX;
-    std::function<void()> on_history = [] {};
     // Ends the watch that is open, as though the member had gone.
     void end_watch() { watcher_->cancel(); }
     bool watched() const { return watcher_ != nullptr; }
 
     base::Task<etcdserverpb::RangeResponse> range(etcdserverpb::RangeRequest request) override {
         if (revision == 0) co_return base::unavailable("no leader");
-        on_range();
         etcdserverpb::RangeResponse out;
         out.mutable_header()->set_revision(revision);
         for (int i = 0; i < objects; ++i) {
@@ -63,7 +60,6 @@ class FakeStore final : public test::MemoryStore {
     base::Task<std::shared_ptr<kvstore::Watcher>> watch(kvstore::WatchOptions options) override {
         if (options.start_revision <= revision) {
             ++asked_for_history;
-            on_history();
             co_return std::make_shared<Historian>(*this, options.start_revision);
         }
         watcher_ = std::make_shared<SilentWatcher>();

@@ -23,18 +23,9 @@ TEST(Overload, AnIdleServerTakesNoAction) {
     EXPECT_EQ(actions_under({.cpu = cpu_severity(0.1, false),
                              .memory = memory_severity(100 << 20, 1 << 30),
                              .reconnects = reconnect_severity(1),
-                             .loading = loading_severity(false, nanoseconds::max()),
                              .writes = write_severity(1 << 20),
                              .syncs = SyncLoad().add(5000, {})}),
               Actions());
-}
-
-TEST(Overload, ConnectionsAreDeferredUntilTwoMinutesAfterLoading) {
-    EXPECT_EQ(actions_under({.loading = loading_severity(true, seconds(0))}),
-              Actions({Action::kAcceptSlowly, Action::kDeferConnections}));
-    EXPECT_EQ(actions_under({.loading = loading_severity(false, seconds(119))}),
-              Actions({Action::kDeferConnections}));
-    EXPECT_EQ(actions_under({.loading = loading_severity(false, seconds(120))}), Actions());
 }
 
 TEST(Overload, SyncPressureEndsSoonAfterAnyBurst) {

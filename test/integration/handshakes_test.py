@@ -1,11 +1,8 @@
 #!/usr/bin/env python3
 """New connections to a server that is busy, or near its connection limit."""
 
-import concurrent.futures
 import contextlib
 import os
-import pathlib
-import re
 import resource
 import select
 import signal
@@ -23,7 +20,6 @@ from servers import api_of
 resource.setrlimit(resource.RLIMIT_NOFILE, (1000, 1000))
 c = Cluster("--members", "1")
 api = api_of(c)
-MAPS = "/api/v1/namespaces/default/configmaps"
 REQUEST = b"GET /version HTTP/1.1\r\nHost: a\r\n\r\n"
 CROWD = 400  # enough handshakes at once to keep the server busy
 
@@ -54,10 +50,10 @@ def count_closed(sockets):
     return len(select.select(sockets, [], [], 0)[0])
 
 
-def client_hello(name="127.0.0.1"):
+def client_hello():
     sent = ssl.MemoryBIO()
     with contextlib.suppress(ssl.SSLWantReadError):
-        api.context.wrap_bio(ssl.MemoryBIO(), sent, server_hostname=name).do_handshake()
+        api.context.wrap_bio(ssl.MemoryBIO(), sent, server_hostname="127.0.0.1").do_handshake()
     return sent.read()
 
 
@@ -146,39 +142,6 @@ def idle_connections_make_room_for_a_client():
         equal(count_closed(sockets[:100]) > 0, True, "the oldest are closed")
 
 
-def after_a_large_cluster_restarts_new_connections_wait_instead():
-    def create(count):
-        connection, body = api.new_connection(), b'{"metadata": {"generateName": "m-"}}'
-        return {connection.send("POST", MAPS, {"Content-Type": "application/json"}, body)[0] for _ in range(count)}
-
-    with concurrent.futures.ThreadPoolExecutor(15) as pool:
-        equal(list(pool.map(create, [700] * 15)), [{201}] * 15)
-    c.cluster("down")
-    with concurrent.futures.ThreadPoolExecutor(1) as pool:
-        starting = pool.submit(c.cluster, "up")
-        while not starting.done():
-            with contextlib.suppress(OSError):
-                connect().close()
-            time.sleep(0.01)
-        starting.result()
-    with connections(550) as oldest, connections(150) as newest:
-        log = pathlib.Path(c.dir, "m1/log")
-        eventually("they are delayed", lambda: "delaying connections near the limit of 600" in log.read_text())
-        time.sleep(2)
-        equal(count_closed(oldest + newest), 0)
-        for plain in oldest:
-            plain.close()
-        equal(set(map(is_served, newest)), {True})
-
-
-def but_not_behind_a_load_balancer():
-    cluster_id = re.search(r'"cluster": ?"(\w+)"', c.coxctl("status", "-o", "json"))[1]
-    with connect() as check:
-        check.sendall(client_hello(cluster_id + ".invalid"))
-        check.recv(1)
-    idle_connections_make_room_for_a_client()
-
-
 main(
     [
         a_handshake_may_begin_late,
@@ -186,7 +149,5 @@ main(
         an_http2_client_may_also_abandon_the_end_of_its_handshake,
         an_http1_client_that_half_closes_gets_its_response,
         idle_connections_make_room_for_a_client,
-        after_a_large_cluster_restarts_new_connections_wait_instead,
-        but_not_behind_a_load_balancer,
     ]
 )

@@ -114,20 +114,6 @@ TEST(Server, TooManyConnectionsAreClosedAtOnce) {
     EXPECT_TRUE(c.closed_within(2000));
 }
 
-TEST(Server, ConnectionsWaitInTheKernelWhileItAcceptsSlowly) {
-    TestServer s;
-    s.accepts_slowly = true;
-    const auto began = std::chrono::steady_clock::now();
-    std::vector<std::unique_ptr<RawSocket>> clients(100);
-    for (auto& client : clients)
-        client = std::make_unique<RawSocket>(s.port());
-    ASSERT_TRUE(eventually([&] { return s.stats().accepted >= 3; }));
-    const auto accepted = static_cast<std::int64_t>(s.stats().accepted);
-    EXPECT_LE(accepted, 1 + (std::chrono::steady_clock::now() - began) / base::Millis(50));
-    s.accepts_slowly = false;
-    EXPECT_TRUE(eventually([&] { return s.stats().accepted == clients.size(); }));
-}
-
 // ---- slow readers, clients that go
 
 TEST(Server, ASlowReaderIsBoundedAndThenCutOff) {

@@ -320,7 +320,6 @@ TestServer::TestServer(ServerOptions options) : tls_(options.tls.has_value()) {
         };
         http.whole_body_limit = 100 << 10;
         ServerHandlers handlers = grpc_->handlers(http);
-        handlers.accepts_slowly = [this] { return accepts_slowly.load(); };
         server_ = std::make_unique<Server>(loop, std::move(options), std::move(handlers));
         auto bound = server_->listen();
         CHECK(bound.has_value(), "{}", bound.error().message);

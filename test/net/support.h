@@ -84,7 +84,6 @@ class TestServer {
 
     base::Loop loop{"server"};
     Seen seen;
-    std::atomic<bool> accepts_slowly = false;
 
   private:
     bool tls_;
