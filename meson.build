@@ -200,8 +200,11 @@ endif
 # Every #include names its file from the top of the tree, so an include line shows the room it reaches into.
 inc_root = include_directories('.')
 
-# Meson's own interpreter. The one in PATH can be a version manager's script, which starts ten times as slowly.
-python = import('python').find_installation()
+# The one in PATH can be a version manager's script, which starts ten times as slowly.
+python = find_program('/usr/bin/python3', version: '>=3.11', native: true, required: false)
+if not python.found()
+  python = find_program('python3', native: true)
+endif
 
 joined = get_option('joined') and not meson.is_subproject()
 # Each unit parses its headers and optimizes their inline functions again, so a few large units cost least.

@@ -214,6 +214,7 @@ TlsContext::~TlsContext() {
 
 base::Status TlsContext::load() {
     const std::string before = stamp();
+    verified_.clear();  // a load that fails may already have replaced the revocations
     ContextPtr ctx(SSL_CTX_new(server_ ? TLS_server_method() : TLS_client_method()));
     if (!ctx) return tls_error("cannot create a TLS context");
     SSL_CTX_set_options(ctx.get(), SSL_OP_NO_RENEGOTIATION | SSL_OP_NO_COMPRESSION |
@@ -230,7 +231,6 @@ base::Status TlsContext::load() {
     SSL_CTX_free(context_);  // sessions that live hold their own reference
     context_ = ctx.release();
     ++generation_;
-    verified_.clear();
     stamp_ = before;
     end_ = next_end_;
     warned_ = 0;

@@ -116,7 +116,9 @@ void Ticket::join_flow(const std::string& resource) {
                                   (context_->user.in_group("coxswain:cluster-admins") ||
                                    context_->user.in_group("kubeadm:cluster-admins"));
     // No controller starts before its caches are filled, and after a restart all nodes compete.
-    const bool fills_own_cache = is_own_ && info.verb == Verb::kList && info.namespace_.empty();
+    // What a single controller lists as its service account is not for a cache.
+    const bool fills_own_cache = is_own_ && info.verb == Verb::kList && info.namespace_.empty() &&
+                                 !user.starts_with("system:serviceaccount:");
     const Level& cpu_level = is_administrator || fills_own_cache
                                  ? *control_.priorities().levels().at("exempt")
                                  : schema_->level();
@@ -217,13 +219,14 @@ void Ticket::count_seats(std::int64_t sign) {
 
 base::Task<void> Ticket::take_seats(std::int64_t width) {
     wanted_width_ = width;
-    // When all kubelets reconnect, reading their retries would leave no time to serve any. So each
-    // request keeps its place, unless the kubelet itself has set a timeout.
+    // When all kubelets reconnect, reading their retries would leave no time to serve any. So a
+    // read keeps its place, unless the kubelet has set a timeout. A late write could undo a newer.
     const bool is_node = payer_.user->starts_with("system:node:");
     const Pressure pressure{.memory = control_.memory().severity()};
     const bool may_overfill = is_node && !take(Action::kLimitNodeQueue, pressure);
     const bool has_deadline = deadline_ != base::SteadyTime::max();
-    is_patient_ = may_overfill && (!has_deadline || context_->info.param("timeout").empty());
+    is_patient_ = is_node && is_read(context_->info.verb) &&
+                  (!has_deadline || context_->info.param("timeout").empty());
     const auto outcome = [&] {
         const auto seats = control_.seats();
         const Seats::LevelPtr& level = schema_->level().seats;
@@ -311,7 +314,8 @@ void Ticket::check(base::SteadyTime now) {
     net::Exchange& exchange = *context_->exchange;
     if (is_waiting()) {
         if (exchange.closed()) return reject_if_waiting("cancelled");
-        if (is_patient_) return;
+        const Pressure pressure{.memory = control_.memory().severity()};
+        if (is_patient_ && !applies(Action::kLimitNodeQueue, pressure)) return;
         if (now - waits_since_ >= wait_limit_) return reject_if_waiting("time-out");
     }
     if (waits_for_client_since_ && turns_awaited_ == 0 &&

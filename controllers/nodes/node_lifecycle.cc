@@ -94,10 +94,15 @@ bool has_own_eviction_taint(const Node& node) {
     });
 }
 
-// A kubelet renews after a quarter of the duration. Both times are from the node's own clock.
-bool has_missed_renewal(const Lease& before, const Lease& now) {
-    const auto gap_s = now.spec().renewtime().seconds() - before.spec().renewtime().seconds();
-    return 2 * gap_s >= std::max(now.spec().leasedurationseconds(), 1);
+// Whether the node has missed a renewal, and was Ready all the while. A kubelet renews after a
+// quarter of the duration. All times are from the node's own clock.
+bool is_late(const Node& node, const Lease& before, const Lease& now) {
+    const auto* ready = condition_of(node, "Ready");
+    const std::int64_t last_s = before.spec().renewtime().seconds();
+    const std::int64_t gap_s = now.spec().renewtime().seconds() - last_s;
+    return ready != nullptr && ready->status() == "True" &&
+           ready->lasttransitiontime().seconds() <= last_s &&
+           2 * gap_s >= std::max(now.spec().leasedurationseconds(), 1);
 }
 
 class NodeLifecycle final : public api::Controller {
@@ -155,11 +160,10 @@ class NodeLifecycle final : public api::Controller {
     void on_renewal(const Lease* before, const Lease& lease) {
         const auto known = health_.find(api::meta_of(lease).name());
         if (known == health_.end()) return;
-        if (before != nullptr && !known->second.has_standing_lease &&
-            has_missed_renewal(*before, lease))
-            if (const auto node = nodes_.get_as<Node>(known->first);
-                node != nullptr && ready_status(*node) == "True")
-                backlog_.note_late_renewal(known->first, base::steady_now());
+        const auto node = nodes_.get_as<Node>(known->first);
+        if (node != nullptr && before != nullptr && !known->second.has_standing_lease &&
+            is_late(*node, *before, lease))
+            backlog_.note_late_renewal(known->first, base::steady_now());
         known->second.lease_version = api::meta_of(lease).resourceversion();
         known->second.seen = base::steady_now();
         known->second.alive = true;

@@ -3,10 +3,8 @@
 
 import contextlib
 import http.client
-import json
 import re
 import sys
-import time
 
 import stores
 from harness import COXSWAIN, SOURCE, Cluster, equal, eventually, free_port, main
@@ -15,9 +13,7 @@ sys.path.insert(0, str(SOURCE / "test/conformance"))
 from servers import api_of
 
 FLOW = "/apis/flowcontrol.apiserver.k8s.io/v1"
-REVIEW = json.dumps({"apiVersion": "authentication.k8s.io/v1", "kind": "SelfSubjectReview"}).encode()
 KUBELET = "system:node:n1"
-TIMEOUT_S = 6
 
 
 def a_watch_gets_429_until_the_cache_has_loaded():
@@ -39,8 +35,8 @@ def a_watch_gets_429_until_the_cache_has_loaded():
     equal(listing.getresponse().status, 503)
 
 
-def a_kubelets_request_keeps_its_place_beyond_the_timeout():
-    api = api_of(Cluster("--members", "1", "--set", f"request-timeout: {TIMEOUT_S}s"))
+def a_kubelets_read_keeps_its_place_in_the_queue():
+    api = api_of(Cluster("--members", "1", "--set", "request-timeout: 4s"))
     queue = {"type": "Queue", "queuing": {"queues": 1, "handSize": 1, "queueLengthLimit": 10}}
     level = {"type": "Limited", "limited": {"nominalConcurrencyShares": 0, "limitResponse": queue}}
     api.expect(201, "POST", FLOW + "/prioritylevelconfigurations", {"metadata": {"name": "one"}, "spec": level})
@@ -51,27 +47,31 @@ def a_kubelets_request_keeps_its_place_beyond_the_timeout():
     schema = {"priorityLevelConfiguration": {"name": "one"}, "matchingPrecedence": 2, "rules": [rule]}
     api.expect(201, "POST", FLOW + "/flowschemas", {"metadata": {"name": "one"}, "spec": schema})
 
-    def begin(user, query=""):
-        """Once it has the level's only seat, it keeps that while the server waits for its body."""
+    def connect():
         connection = http.client.HTTPSConnection("127.0.0.1", api.port, context=api.context, timeout=60)
-        headers = {"Impersonate-User": user, "Content-Type": "application/json", "Content-Length": len(REVIEW)}
-        connection.request("POST", "/apis/authentication.k8s.io/v1/selfsubjectreviews" + query, None, headers)
+        connection.connect()
         return connection
 
-    def requests_in_level():
+    def is_seat_taken():
         dump = api.send("GET", "/debug/api_priority_and_fairness/dump_priority_levels", {}, None)[2].decode()
-        return sum(map(int, re.search(r"^one, +\d+, +\w+, +false, +(\d+), +(\d+),", dump, re.M).groups()))
+        return re.search(r"^one, +\d+, +\w+, +false, +0, +1,", dump, re.M)
 
-    patient = []
-    for _ in range(6):
-        patient.append(begin(KUBELET))
-        eventually("it has arrived", lambda: requests_in_level() == len(patient))
-    others = [begin("alice"), begin(KUBELET, "?timeout=5s")]
-    for connection in patient:
-        time.sleep(TIMEOUT_S / 4)
-        connection.send(REVIEW)
-        equal(connection.getresponse().status, 201)
-    equal([connection.getresponse().status for connection in others], [429, 429])
+    # Each request with its status. The others may wait for a second.
+    requests = {
+        (KUBELET, "GET", "/api/v1/services"): 200,
+        (KUBELET, "GET", "/api/v1/services?watch=true&timeout=5m"): 200,
+        (KUBELET, "GET", "/api/v1/services?timeout=4s"): 429,
+        (KUBELET, "DELETE", "/api/v1/nodes/n1"): 429,
+        ("alice", "GET", "/api/v1/services"): 429,
+    }
+    holder, connections = connect(), {request: connect() for request in requests}
+    # It keeps the level's only seat for 3 s, while the server waits for its body.
+    headers = {"Impersonate-User": "alice", "Content-Type": "application/json", "Content-Length": 100}
+    holder.request("POST", "/apis/authentication.k8s.io/v1/selfsubjectreviews", None, headers)
+    eventually("the seat is taken", is_seat_taken)
+    for (user, method, path), connection in connections.items():
+        connection.request(method, path, None, {"Impersonate-User": user, "Impersonate-Group": "system:nodes"})
+    equal({request: connection.getresponse().status for request, connection in connections.items()}, requests)
 
 
-main([a_watch_gets_429_until_the_cache_has_loaded, a_kubelets_request_keeps_its_place_beyond_the_timeout])
+main([a_watch_gets_429_until_the_cache_has_loaded, a_kubelets_read_keeps_its_place_in_the_queue])
