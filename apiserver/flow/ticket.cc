@@ -219,14 +219,14 @@ void Ticket::count_seats(std::int64_t sign) {
 
 base::Task<void> Ticket::take_seats(std::int64_t width) {
     wanted_width_ = width;
-    // When all kubelets reconnect, reading their retries would leave no time to serve any. So a
-    // read keeps its place, unless the kubelet has set a timeout. A late write could undo a newer.
+    // When all kubelets reconnect, reading their retries would leave no time to serve any. So an
+    // informer's request keeps its place. Others must not: a late write could undo a newer one.
     const bool is_node = payer_.user->starts_with("system:node:");
     const Pressure pressure{.memory = control_.memory().severity()};
     const bool may_overfill = is_node && !take(Action::kLimitNodeQueue, pressure);
-    const bool has_deadline = deadline_ != base::SteadyTime::max();
-    is_patient_ = is_node && is_read(context_->info.verb) &&
-                  (!has_deadline || context_->info.param("timeout").empty());
+    const RequestInfo& info = context_->info;
+    is_patient_ = is_node && (info.verb == Verb::kWatch ||
+                              (info.verb == Verb::kList && info.param("timeout").empty()));
     const auto outcome = [&] {
         const auto seats = control_.seats();
         const Seats::LevelPtr& level = schema_->level().seats;
@@ -260,7 +260,8 @@ base::Task<void> Ticket::take_seats(std::int64_t width) {
         }
         if (!std::exchange(is_queued_, false)) co_return base::cancelled("the request has ended");
         metrics.queued.add(-1);
-        if (is_patient_ && has_deadline) deadline_ += base::steady_now() - waits_since_;
+        if (is_patient_ && deadline_ != base::SteadyTime::max())
+            deadline_ += base::steady_now() - waits_since_;
     }
     count_seats(1);
     if (std::exchange(was_dispatched_, true)) co_return base::Status();

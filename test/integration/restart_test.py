@@ -35,7 +35,7 @@ def a_watch_gets_429_until_the_cache_has_loaded():
     equal(listing.getresponse().status, 503)
 
 
-def a_kubelets_read_keeps_its_place_in_the_queue():
+def a_kubelets_informers_keep_their_place_in_the_queue():
     api = api_of(Cluster("--members", "1", "--set", "request-timeout: 4s"))
     queue = {"type": "Queue", "queuing": {"queues": 1, "handSize": 1, "queueLengthLimit": 10}}
     level = {"type": "Limited", "limited": {"nominalConcurrencyShares": 0, "limitResponse": queue}}
@@ -61,6 +61,7 @@ def a_kubelets_read_keeps_its_place_in_the_queue():
         (KUBELET, "GET", "/api/v1/services"): 200,
         (KUBELET, "GET", "/api/v1/services?watch=true&timeout=5m"): 200,
         (KUBELET, "GET", "/api/v1/services?timeout=4s"): 429,
+        (KUBELET, "GET", "/api/v1/nodes/n1"): 429,
         (KUBELET, "DELETE", "/api/v1/nodes/n1"): 429,
         ("alice", "GET", "/api/v1/services"): 429,
     }
@@ -74,4 +75,4 @@ def a_kubelets_read_keeps_its_place_in_the_queue():
     equal({request: connection.getresponse().status for request, connection in connections.items()}, requests)
 
 
-main([a_watch_gets_429_until_the_cache_has_loaded, a_kubelets_read_keeps_its_place_in_the_queue])
+main([a_watch_gets_429_until_the_cache_has_loaded, a_kubelets_informers_keep_their_place_in_the_queue])
