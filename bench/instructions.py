@@ -1,8 +1,9 @@
 #!/usr/bin/env python3
 """Counts the instructions that one member executes for each kind of request, with callgrind.
 
-The counts cover all threads in user space, the controllers and the scheduler included. What the member executes at rest
-in the same time is subtracted. Two runs can still differ by a tenth; a higher --count narrows that."""
+The counts cover all threads in user space, the controllers and the scheduler included. Each request is counted until
+the next one arrives, and the median leaves out periodic work. A row is marked if it is 3% above its count in
+instructions.json, which holds for the default build on Debian 12 and amd64."""
 
 import argparse
 import copy
@@ -13,7 +14,6 @@ import re
 import statistics
 import subprocess
 import sys
-import time
 from typing import Any
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "test/conformance"))
@@ -22,7 +22,11 @@ from harness import COXSWAIN, Cluster, eventually, run
 from servers import Api, api_of
 from writes import DEFINITION, WIDGETS
 
-ROUNDS = 3  # their median leaves out periodic work
+RECORDED = pathlib.Path(__file__).with_suffix(".json")
+MARKED_RISE = 0.03
+COUNT = 41  # the recorded cost of a list depends on it
+# Only requests from the network reach it. The controllers and the scheduler call the API server directly.
+EACH_REQUEST = "net::ServerConnection::dispatch(std::shared_ptr<net::ExchangeBase> const&)"
 CORE = "/api/v1/namespaces/default"
 LEASES = "/apis/coordination.k8s.io/v1/namespaces/default/leases"
 MERGE = "application/merge-patch+json"
@@ -125,50 +129,49 @@ def prepare(api: Api) -> None:
     api.expect(201, "POST", "/api/v1/nodes", {"metadata": {"name": "node"}})
 
 
-class Counter:
-    """Reads the count of a process under callgrind."""
-
-    def __init__(self, pid: int, directory: pathlib.Path) -> None:
-        self.pid, self.directory, self.dumps, self.since = pid, directory, 0, time.monotonic()
-
-    def take(self) -> tuple[int, float]:
-        """The instructions and the seconds since the last call."""
-        run("callgrind_control", "--dump", self.pid)
-        self.dumps += 1
-        seconds, self.since = time.monotonic() - self.since, time.monotonic()
-        profile = (self.directory / f"profile.{self.dumps}").read_text(errors="replace")
-        return int(re.findall(r"^totals: (\d+)", profile, re.MULTILINE)[0]), seconds
-
-    def rate_over(self, seconds: float) -> float:
-        time.sleep(seconds)
-        instructions, elapsed = self.take()
-        return instructions / elapsed
+def count_each(api: Api, request: Request, count: int, directory: pathlib.Path) -> list[int]:
+    """Sends it `count` times. callgrind writes a profile to `directory` as each request arrives."""
+    first = len(list(directory.glob("profile.*"))) + 2
+    for number in range(count):
+        request.send(api, number)
+    Request("GET", "/livez").send(api, 0)
+    profiles = [directory / f"profile.{first + number}" for number in range(count)]
+    if not profiles[-1].exists():
+        sys.exit(f"callgrind wrote no profile: {COXSWAIN} lacks the function {EACH_REQUEST}")
+    return [int(re.findall(rb"^totals: (\d+)", profile.read_bytes(), re.MULTILINE)[0]) for profile in profiles]
 
 
-def measure(api: Api, counter: Counter, count: int) -> None:
-    requests = all_requests()
+def row(name: str, thousands: int, recorded: int | None) -> str:
+    if recorded is None:
+        return f"| {name} | {thousands:,} | | |"
+    change = thousands / recorded - 1
+    return f"| {name} | {thousands:,} | {recorded:,} | {change:+.1%}{' RISE' if change >= MARKED_RISE else ''} |"
+
+
+def measure(api: Api, pid: int, directory: pathlib.Path, count: int) -> dict[str, int]:
+    """Prints the table, and returns the thousands of instructions of each kind of request."""
+    requests, recorded, counts = all_requests(), json.loads(RECORDED.read_text()), {}
     # The first use of a type builds its tables.
     for request in requests.values():
-        request.send(api, ROUNDS * count)
-    run("callgrind_control", "--instr=on", counter.pid)
-    counter.take()
-    at_rest = statistics.median(counter.rate_over(seconds=3) for _ in range(ROUNDS))
-    print("| Request | Thousand instructions |\n|---|---|")
+        request.send(api, count)
+    run("callgrind_control", "--instr=on", pid)
+    print("| Request | Thousand instructions | Recorded | Change |\n|---|---|---|---|")
     for name, request in requests.items():
-        rounds = []
-        for first in range(0, ROUNDS * count, count):
-            for number in range(first, first + count):
-                request.send(api, number)
-            instructions, seconds = counter.take()
-            rounds.append((instructions - at_rest * seconds) / count)
-        print(f"| {name} | {statistics.median(rounds) / 1000:,.0f} |", flush=True)
+        counts[name] = round(statistics.median(count_each(api, request, count, directory)) / 1000)
+        print(row(name, counts[name], recorded.get(name)), flush=True)
+    return counts
 
 
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--count", type=int, default=20, help="requests in each round")
-    parser.add_argument("--out", type=pathlib.Path, help="keep the profiles in this directory, one for each round")
+    parser.add_argument("--count", type=int, default=COUNT, help="requests of each kind (default: %(default)s)")
+    parser.add_argument("--out", type=pathlib.Path, help="keep the profiles in this directory, one for each request")
+    parser.add_argument("--record", action="store_true", help=f"save the counts in {RECORDED.name}")
     options = parser.parse_args()
+    if options.count < 1 or (options.record and options.count != COUNT):
+        parser.error("--count must be at least 1, and the default with --record")
+    if options.out and any(options.out.glob("profile.*")):
+        parser.error(f"--out: {options.out} already has profiles")
     cluster = Cluster("--members", "1", "--hollow-nodes", "0")
     api, directory = api_of(cluster), options.out or pathlib.Path(cluster.root)
     prepare(api)
@@ -177,7 +180,7 @@ def main() -> None:
     # Valgrind 3.19 cannot read Clang's DWARF 5.
     run("objcopy", "--strip-debug", COXSWAIN, directory / "coxswain")
     valgrind = ["valgrind", "--tool=callgrind", "--instr-atstart=no", "--fair-sched=yes"]
-    valgrind += [f"--callgrind-out-file={directory}/profile", f"{directory}/coxswain"]
+    valgrind += [f"--dump-before={EACH_REQUEST}", f"--callgrind-out-file={directory}/profile", f"{directory}/coxswain"]
     flags = ["--config", f"{cluster.dir}/m1/config.yaml", "--role-isolation=none", "--api-workers=1"]
     flags += ["--node-startup-grace-period=24h"]  # its Node has no kubelet
     log = directory / "log"
@@ -185,9 +188,11 @@ def main() -> None:
         try:
             eventually("the controllers start", lambda: "controllers started" in log.read_text(), 300)
             eventually("the CRD is served", lambda: api.answers(WIDGETS), 60)
-            measure(api, Counter(server.pid, directory), options.count)
+            counts = measure(api, server.pid, directory, options.count)
         finally:
             server.kill()
+    if options.record:
+        RECORDED.write_text(json.dumps(counts, indent=1) + "\n")
 
 
 if __name__ == "__main__":
