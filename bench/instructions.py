@@ -3,7 +3,8 @@
 
 The counts cover all threads in user space, the controllers and the scheduler included. Each request is counted until
 the next one arrives, and the median leaves out periodic work. A row is marked if it is 3% above its count in
-instructions.json, which holds for the default build on Debian 12 and amd64."""
+instructions.json, which holds for the default build on Debian 12 and amd64. Run it on idle cores: when requests
+take longer, more periodic work falls into each."""
 
 import argparse
 import copy
