@@ -138,6 +138,17 @@ def another_node_ends_a_restore_that_was_killed_before_its_commit() -> None:
         a.is_healthy()
 
 
+def each_call_ends_one_of_two_interrupted_operations() -> None:
+    a.run_until(*RESTORE, BACKUP, line="preparing the data on b").kill()
+    eventually("the lock expires", lambda: a.run_until("restart", "--all", line="(2 of "), pause=1).kill()
+    for node in nodes:
+        eventually("it is ready", lambda node=node: node.kubectl("get", "--raw=/readyz"))
+    b.fails("rollout", "resume", reason="the restore was discarded")
+    b.names(rollout="coxctl restart --all")
+    b.coxctl("rollout", "resume")
+    a.is_healthy()
+
+
 def a_standby_catches_up_with_the_specification() -> None:
     standby.coxctl("stop")
     (ROOT / "spec.yaml").write_text(a.coxctl("config", "get") + "event-ttl: 7h\n")
@@ -155,6 +166,7 @@ def the_saved_data_restores_without_the_record() -> None:
 
 
 LONG = [
+    each_call_ends_one_of_two_interrupted_operations,
     the_saved_data_restores_without_the_record,
     a_standby_catches_up_with_the_specification,
     a_second_run_after_the_commit_keeps_newer_writes,

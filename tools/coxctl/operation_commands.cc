@@ -133,16 +133,9 @@ void add_addon_commands(CLI::App& app, int* exit_code, OperationFlags& given) {
         &options.timeout, "Time after which a rollout without progress is undone.");
 }
 
-// `coxctl rollout resume` and `undo`. Each call ends one operation.
-base::Status end_operation(const MasterHost& host, const RolloutOptions& options) {
-    TRY_VOID(host.check_not_standby());
-    TRY(StoredSpec stored, read_stored_spec(host));
-    // First, because the others need a quorum.
-    if (stored.unfinished.erase(kRestoreCommand) > 0) {
-        base::Status done = end_restore(host, options);
-        if (done || (stored.rollout.id.empty() && stored.unfinished.empty())) return done;
-        say("{}: {}", kRestoreCommand, done.error().message);
-    }
+// Ends the rollout, or else the first of the other operations, none of which is a restore.
+base::Status end_change(const MasterHost& host, const StoredSpec& stored,
+                        const RolloutOptions& options) {
     if (!stored.rollout.id.empty() || stored.unfinished.empty()) return roll_out(host, options);
     const auto& [command, record] = *stored.unfinished.begin();
     if (!options.resumes)
@@ -153,6 +146,22 @@ base::Status end_operation(const MasterHost& host, const RolloutOptions& options
     if (command == kRevokeKeysCommand && !record.empty())
         return resume_revoke_keys(host, record, options);
     return base::unimplemented("this release cannot resume " + command);
+}
+
+// `coxctl rollout resume` and `undo`. Each call ends at most one operation.
+base::Status end_operation(const MasterHost& host, const RolloutOptions& options) {
+    TRY_VOID(host.check_not_standby());
+    TRY(StoredSpec stored, read_stored_spec(host));
+    if (stored.unfinished.erase(kRestoreCommand) == 0) return end_change(host, stored, options);
+    // First, because the others need a quorum.
+    base::Status ended = end_restore(host, options);
+    const bool is_alone = stored.rollout.id.empty() && stored.unfinished.empty();
+    if (ended || is_alone || ended.error().code != base::Code::kUnavailable) return ended;
+    // The other operation may be what keeps a member down.
+    say("{}: {}", kRestoreCommand, ended.error().message);
+    TRY_VOID(end_change(host, stored, options));
+    return base::unavailable(kRestoreCommand +
+                             std::string(" is still unfinished; run this command again"));
 }
 
 void add_config_commands(CLI::App& app, int* exit_code, OperationFlags& given) {

@@ -103,7 +103,8 @@ class InPlaceRestore {
             return {};
         });
         if (found) return {};
-        return found.error().with_context("every member must be running; start or remove this one");
+        return base::unavailable("every member must be running; start or remove this one: " +
+                                 found.error().message);
     }
 
     // That of an earlier release.
