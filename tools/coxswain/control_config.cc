@@ -138,7 +138,7 @@ void add_flags(CLI::App& app, ElectionConfig& c) {
         ->check(CLI::Range(1, 3600));
     flag(app, "node-grace-seconds", c.node_grace_seconds,
          "How long a node may miss heartbeats before its Ready condition becomes Unknown, in "
-         "seconds.")
+         "seconds. While many heartbeats arrive late, it is up to four times as long.")
         ->check(CLI::Range(1, 86400));
     flag(app, "scheduler-config", c.scheduler_config,
          "Path of a KubeSchedulerConfiguration file with the scheduler's profiles.");
