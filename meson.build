@@ -212,6 +212,8 @@ join = [python, files('tools/join_sources.py'), meson.project_build_root(), '140
 if joined
   # Both would take a file's neighbours in its unit for a part of it.
   add_project_arguments(cpp.get_supported_arguments(['-Wno-shadow', '-Wno-subobject-linkage']), language: 'cpp')
+  # The programs can then share the libraries' precompiled headers (tools/run_compiler).
+  add_project_arguments(get_option('b_staticpic') ? '-fPIC' : [], language: 'cpp')
 endif
 
 subdir('base')
