@@ -23,6 +23,8 @@ alias_target('clients', grpc_client, chaos_client, check_history, contract_test,
 programs = [coxswain_exe, coxctl_exe]
 also_runs = {'chaos': check_history, 'contract': contract_test, 'differential': differential_test, 'grpc_client': grpc_client,
   'history': chaos_client, 'overload': flood, 'package': get_variable('installed', []), 'slow_hosts': check_history}
+# CI repeats these with ASan and UBSan, because the code that they reach has no unit test.
+sanitized = ['command_line', 'simulate_inputs', 'simulate_model', 'top']
 # These start first, so that the run does not end with one of them alone.
 long_ones = ['worker_node', 'hosts', 'host_sequences', 'differential', 'etcd_auth', 'package', 'migration']
 foreach name : ['etcd_api', 'etcd_auth', 'member', 'leadership', 'etcd_breadth', 'kubectl', 'apply', 'failover', 'command_line', 'breakage',
@@ -35,7 +37,7 @@ foreach name : ['etcd_api', 'etcd_auth', 'member', 'leadership', 'etcd_breadth',
     'simulate_inputs', 'simulate_model', 'simulate_check', 'simulate_gate', 'cluster_run', 'old_objects', 'write_semantics', 'api_surface', 'emulation',
     'object_invariants', 'tenants']
   test(name, in_own_network, args: [python.full_path(), files(name + '_test.py')], protocol: 'tap', timeout: 600,
-    suite: 'integration', depends: [programs, also_runs.get(name, [])],
+    suite: ['integration'] + (name in sanitized ? ['asan'] : []), depends: [programs, also_runs.get(name, [])],
     env: integration_env, priority: name in long_ones ? 1 : 0)
 endforeach
 # What upstream's conformance tests check of a master, by their names.
@@ -53,3 +55,9 @@ foreach name : ['s3', 'vip', 'upgrade', 'addons']
   test(name, in_own_network, args: [python.full_path(), files('../conformance/operations' / name + '.py')], suite: 'integration',
     protocol: 'tap', timeout: 900, depends: programs, env: integration_env, priority: 1)
 endforeach
+
+# A sanitized coxctl migrates to the release build's server. An unoptimized one cannot bear the test's load.
+if get_option('b_sanitize').contains('address')
+  test('migration_coxctl', find_program('with_server'), suite: 'asan', protocol: 'tap', timeout: 900, env: integration_env, priority: 1,
+    args: [coxctl_exe, meson.project_source_root() / 'build/tools/coxswain', in_own_network.full_path(), python.full_path(), files('migration_test.py')])
+endif
