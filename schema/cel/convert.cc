@@ -21,29 +21,6 @@ std::optional<Duration> parse_duration(std::string_view text) {
     return Duration{*d};
 }
 
-std::optional<std::string> decode_base64(std::string_view text) {
-    constexpr std::string_view kDigits =
-        "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
-    if (text.size() % 4 != 0) return std::nullopt;
-    std::string out;
-    for (std::size_t i = 0; i < text.size(); i += 4) {
-        std::uint32_t bits = 0;
-        int given = 0;
-        for (std::size_t j = i; j < i + 4; ++j) {
-            const auto digit = kDigits.find(text[j]);
-            const bool padding = text[j] == '=' && i + 4 == text.size() && j >= i + 2;
-            if (padding ? given == 0
-                        : digit == std::string_view::npos || given != static_cast<int>(j - i))
-                return std::nullopt;
-            bits = bits << 6U | (padding ? 0 : static_cast<std::uint32_t>(digit));
-            given += padding ? 0 : 1;
-        }
-        for (int byte = 0; byte + 1 < given; ++byte)
-            out.push_back(static_cast<char>(bits >> (16 - 8 * byte)));
-    }
-    return out;
-}
-
 std::string format_time(Timestamp t) {
     std::string out;
     codec::append_rfc3339(&out, {t.seconds, 0}, false);

@@ -15,7 +15,6 @@ namespace api::cel {
 std::optional<Timestamp> parse_time(std::string_view text);
 // "1h2m"; nullopt for what is none.
 std::optional<Duration> parse_duration(std::string_view text);
-std::optional<std::string> decode_base64(std::string_view text);
 
 // "2024-05-01T10:20:30.5Z".
 std::string format_time(Timestamp t);

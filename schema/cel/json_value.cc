@@ -130,7 +130,7 @@ Value from_text(std::string_view text, const Type& type) {
             if (const auto d = parse_duration(text)) return *d;
             return mismatch(type);
         case Kind::kBytes:
-            if (auto bytes = decode_base64(text)) return Value::bytes(std::move(*bytes));
+            if (auto bytes = base::base64_decode(text)) return Value::bytes(std::move(*bytes));
             return mismatch(type);
         default:
             return mismatch(type);

@@ -214,6 +214,43 @@ TEST(Cel, Functions) {
         EXPECT_EQ(run(c.text), c.result) << c.text;
 }
 
+// Each of these holds in a CRD's rule on kube-apiserver 1.34.
+TEST(Cel, RareFunctionsAgreeWithUpstream) {
+    const char* const kTruths[] = {
+        "url('https://a.b:8443/c').getPort() == '8443' && url('https://[::1]/').getPort() == ''",
+        "url('https://a/b c/d%2Fe').getEscapedPath() == '/b%20c/d/e'",
+        "url('https://a/d%2Fe').getEscapedPath() == '/d%2Fe' && url('/x').getScheme() == ''",
+        "ip('224.0.0.1').isLinkLocalMulticast() && ip('ff02::1').isLinkLocalMulticast()",
+        "ip('169.254.1.1').isLinkLocalUnicast() && ip('fe80::1').isLinkLocalUnicast()",
+        "ip('8.8.8.8').isGlobalUnicast() && !ip('239.0.0.1').isGlobalUnicast()",
+        "!ip('255.255.255.255').isGlobalUnicast() && ip('::').isUnspecified()",
+        "string(ip('2001:db8:0:0:0:0:0:1')) == '2001:db8::1' && isCIDR('::/0') && !isCIDR('::')",
+        "uint(2.9) == 2u && bool('True') && bool('1') && !bool('f')",
+        "int(timestamp('1970-01-01T00:01:00Z')) == 60",
+        "[1u, 2u].sum() == 3u && [0.5, 1.0].sum() == 1.5",
+        "[duration('1s'), duration('1m')].sum() == duration('61s')",
+        "7u / 2u == 3u && 7u % 4u == 3u && b'a' + b'b' == b'ab'",
+        "duration('1h') + duration('1m') - duration('1s') == duration('3659s')",
+        "timestamp('2024-03-01T00:00:00Z') - timestamp('2024-02-28T00:00:00Z') == duration('48h')",
+        "!optional.ofNonZeroValue('').hasValue() && !optional.ofNonZeroValue([]).hasValue()",
+        "!optional.ofNonZeroValue(0.0).hasValue() && optional.ofNonZeroValue(1u).hasValue()",
+        "!optional.ofNonZeroValue(duration('0s')).hasValue()",
+        "sign(quantity('-1m')) == -1 && sign(quantity('0')) == 0",
+        "'a12b3'.find('[0-9]+') == '12' && 'a'.find('[0-9]') == ''",
+        "semver('1.0.0-a.2').isLessThan(semver('1.0.0-a.10'))",
+        "semver('1.0.0-1').isLessThan(semver('1.0.0-a')) && "
+        "semver('1.0.0-a').isLessThan(semver('1.0.0-a.b'))",
+        "[timestamp('2024-03-10T10:20:30.25Z')].map(t, [t.getDayOfMonth(), t.getDate(), "
+        "t.getDayOfWeek(), t.getDayOfYear()]) == [[9, 10, 0, 69]]",
+        "[timestamp('2024-03-10T10:20:30.25Z')].map(t, [t.getMinutes(), t.getSeconds(), "
+        "t.getMilliseconds()]) == [[20, 30, 250]]",
+        "!format.dns1123LabelPrefix().validate('a-').hasValue() && "
+        "format.dns1123LabelPrefix().validate('-').hasValue()",
+    };
+    for (const char* text : kTruths)
+        EXPECT_EQ(run(text), "true") << text;
+}
+
 TEST(Cel, SaysWhatDoesNotCompile) {
     const Case kCases[] = {
         {"self.nam", "ERROR: <input>:1:5: undefined field 'nam'\n | self.nam\n | ....^"},

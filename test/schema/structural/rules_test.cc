@@ -4,6 +4,7 @@
 #include <gtest/gtest.h>
 
 #include "base/file.h"
+#include "schema/structural/field_path.h"
 #include "test/schema/structural/support.h"
 #include "test/support/source_root.h"
 
@@ -99,12 +100,14 @@ type: object
 x-kubernetes-validations:
 - rule: "self.metadata.name.startsWith('x') && self.kind == 'K'"
 - rule: "self.at > timestamp('2024-01-01T00:00:00Z') && self.__for__.getHours() == 2"
+- rule: "self.data == b'hi'"
 - rule: "self.ratio > 1.5 && type(self.ratio) == double"
 - rule: "type(self.port) == string ? self.port == 'http' : self.port == 80"
 - rule: "self.set == ['b', 'a'] && self.a__dash__b.k == 1 && self.set + ['a'] == ['a', 'b']"
 properties:
   at: {type: string, format: date-time}
   for: {type: string, format: duration}
+  data: {type: string, format: byte}
   ratio: {type: number}
   port: {x-kubernetes-int-or-string: true}
   set: {type: array, x-kubernetes-list-type: set, items: {type: string}}
@@ -113,8 +116,28 @@ properties:
     EXPECT_THAT(
         check(*s,
               "{kind: K, metadata: {name: xy}, at: '2024-05-01T00:00:00Z', for: 2h, ratio: 2, "
-              "port: 80, set: [a, b], a-b: {k: 1}}"),
+              "data: aGk=, port: 80, set: [a, b], a-b: {k: 1}}"),
         IsEmpty());
+}
+
+TEST(Rules, FieldPathsMayQuoteNames) {
+    const auto s = schema(R"(
+type: object
+x-kubernetes-validations:
+- {rule: "false", message: bad, fieldPath: ".m['a.b']"}
+- {rule: "false", message: bad, fieldPath: "['x.y']"}
+- {rule: "false", message: bad, fieldPath: "['q\\'']"}
+- {rule: "false", message: bad, fieldPath: .m.k}
+properties:
+  m: {type: object, additionalProperties: {type: string}}
+  x.y: {type: string}
+  q': {type: string}
+)");
+    EXPECT_THAT(check(*s, "{}"),
+                ElementsAre("m[a.b]: Invalid value: bad", "x.y: Invalid value: bad",
+                            "q': Invalid value: bad", "m[k]: Invalid value: bad"));
+    for (const char* path : {".m[0]", ".m['a", ".m['a'x]", ".m['\\z']", "['nope']", ".m['a']b"})
+        EXPECT_FALSE(api::structural::find_field(path, s->root())) << path;
 }
 
 TEST(Rules, ThatFailThemselvesAreTold) {
