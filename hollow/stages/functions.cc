@@ -1,14 +1,17 @@
 #include "hollow/stages/functions.h"
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include <algorithm>
+#include <boost/algorithm/string.hpp>
 #include <boost/json/array.hpp>
 #include <boost/json/object.hpp>
 #include <cmath>
 #include <map>
 
 #include "api/codec/json.h"
+#include "api/codec/raw_json.h"
 #include "api/codec/yaml.h"
 #include "api/release.h"
 #include "api/scheme.h"
@@ -188,35 +191,41 @@ Answer until(const Arguments& a, const Surroundings&) {
     return out;
 }
 
+// As Go's strings.Split: without a separator, into characters.
+std::vector<std::string> parts_of(const std::string& all, const std::string& by) {
+    std::vector<std::string> out;
+    if (!by.empty()) return boost::algorithm::iter_split(out, all, boost::first_finder(by));
+    for (const char c : all) {
+        if (out.empty() || (c & 0xC0) != 0x80) out.emplace_back();
+        out.back() += c;
+    }
+    return out;
+}
+
 Answer replace(const Arguments& a, const Surroundings&) {
     const std::string from = text(a[0]);
-    std::string out = text(a[2]);
-    if (from.empty()) return value(out);
     const std::string to = text(a[1]);
-    for (auto at = out.find(from); at != out.npos; at = out.find(from, at + to.size()))
-        out.replace(at, from.size(), to);
-    return value(out);
+    const auto parts = parts_of(text(a[2]), from);
+    const std::string out = fmt::to_string(fmt::join(parts, to));
+    return value(from.empty() ? to + out + (parts.empty() ? "" : to) : out);
+}
+
+// Sprig leaves out nulls.
+std::string joined(const json::array& list, const std::string& by, bool quotes) {
+    std::vector<std::string> parts;
+    for (const auto& item : list)
+        if (!item.is_null())
+            parts.push_back(quotes ? api::json_text(value(text(item))) : text(item));
+    return fmt::to_string(fmt::join(parts, by));
 }
 
 Answer join(const Arguments& a, const Surroundings&) {
-    std::string out;
-    const auto* list = a[1].if_array();
-    for (std::size_t i = 0; list != nullptr && i < list->size(); ++i)
-        out += (i == 0 ? "" : text(a[0])) + text((*list)[i]);
-    return value(out);
+    return value(a[1].is_array() ? joined(a[1].get_array(), text(a[0]), false) : text(a[1]));
 }
 
 Answer split(const Arguments& a, const Surroundings&) {
-    const std::string by = text(a[0]);
-    const std::string all = text(a[1]);
-    json::array out;
-    std::size_t begin = 0;
-    for (auto at = by.empty() ? all.npos : all.find(by); at != all.npos; at = all.find(by, begin)) {
-        out.push_back(value(all.substr(begin, at - begin)));
-        begin = at + by.size();
-    }
-    out.push_back(value(all.substr(begin)));
-    return out;
+    const auto parts = parts_of(text(a[1]), text(a[0]));
+    return json::array(parts.begin(), parts.end());
 }
 
 std::string each(std::string text, int (*change)(int)) {
@@ -305,7 +314,11 @@ constexpr Function kFunctions[] = {
     {"ternary", 3, 3, [](A a, S) -> Answer { return is_true(a[2]) ? a[0] : a[1]; }},
     {"dict", 0, kMany, dict},
     {"list", 0, kMany, [](A a, S) -> Answer { return json::array(a.begin(), a.end()); }},
-    {"get", 2, 2, index},
+    {"get", 2, 2,
+     [](A a, S) -> Answer {
+         const auto* found = a[0].is_object() ? a[0].get_object().if_contains(text(a[1])) : nullptr;
+         return found == nullptr ? value("") : *found;
+     }},
     {"hasKey", 2, 2,
      [](A a, S) -> Answer { return a[0].is_object() && a[0].get_object().contains(text(a[1])); }},
     {"until", 1, 1, until},
@@ -338,8 +351,9 @@ constexpr Function kFunctions[] = {
     {"int64", 1, 1, [](A a, S) -> Answer { return whole(a[0]); }},
     {"float64", 1, 1, [](A a, S) -> Answer { return number(a[0]); }},
     {"toString", 1, 1, [](A a, S) -> Answer { return value(text(a[0])); }},
-    {"toJson", 1, 1, [](A a, S) -> Answer { return value(api::json_text(a[0])); }},
-    {"quote", 1, 1, [](A a, S) -> Answer { return value(api::json_text(value(text(a[0])))); }},
+    {"toJson", 1, 1, [](A a, S) -> Answer { return value(api::canonical_json(a[0])); }},
+    {"quote", 1, kMany,
+     [](A a, S) -> Answer { return value(joined(json::array(a.begin(), a.end()), " ", true)); }},
     {"lower", 1, 1, [](A a, S) -> Answer { return value(each(text(a[0]), std::tolower)); }},
     {"upper", 1, 1, [](A a, S) -> Answer { return value(each(text(a[0]), std::toupper)); }},
     {"trim", 1, 1, [](A a, S) -> Answer { return value(std::string(base::trim(text(a[0])))); }},

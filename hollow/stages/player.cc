@@ -217,25 +217,22 @@ base::Task<void> StagePlayer::play(const Stage* stage, api::ObjectPtr object) {
 }
 
 base::Task<void> StagePlayer::finalizers(const FinalizerStep* step, api::ObjectPtr object) {
-    const auto& had = api::meta_of(*object).finalizers();
-    std::vector<std::string> now;
-    const auto is_in = [](const auto& all, const std::string& name) {
-        return std::find(all.begin(), all.end(), name) != all.end();
-    };
-    for (const auto& name : had)
-        if (!step->empty && !is_in(step->remove, name)) now.push_back(name);
+    const auto& m = api::meta_of(*object);
+    json::array added, removed;
     for (const auto& name : step->add)
-        if (!is_in(now, name)) now.push_back(name);
-    if (std::equal(had.begin(), had.end(), now.begin(), now.end())) co_return base::Status();
-    // Only if nobody else has changed it, as a merge patch replaces the list.
-    const json::value body{
-        {"metadata",
-         {{"resourceVersion", api::meta_of(*object).resourceversion()},
-          {"finalizers",
-           now.empty() ? json::value() : json::value(json::array(now.begin(), now.end()))}}}};
-    CO_TRY_VOID(co_await client_->patch(
-        api::resource_of(object->GetDescriptor()), api::meta_of(*object).namespace_(),
-        api::meta_of(*object).name(), api::PatchType::kMerge, api::json_text(body), std::string()));
+        if (std::ranges::count(m.finalizers(), name) == 0) added.emplace_back(name);
+    for (const auto& name : m.finalizers())
+        if ((step->empty || std::ranges::count(step->remove, name) > 0) &&
+            std::ranges::count(step->add, name) == 0)
+            removed.emplace_back(name);
+    if (added.empty() && removed.empty()) co_return base::Status();
+    // Without a resourceVersion, because an earlier step may have changed the object.
+    json::object metadata{
+        {"uid", m.uid()}, {"finalizers", added}, {"$deleteFromPrimitiveList/finalizers", removed}};
+    std::string body = api::json_text(json::object{{"metadata", std::move(metadata)}});
+    CO_TRY_VOID(co_await client_->patch(api::resource_of(object->GetDescriptor()), m.namespace_(),
+                                        m.name(), api::PatchType::kStrategic, std::move(body),
+                                        std::string()));
     co_return base::Status();
 }
 
@@ -294,8 +291,9 @@ base::Task<void> StagePlayer::apply(const ApplyStep* step, api::ObjectPtr object
         if (created || !api::is_already_exists(created.error()))
             co_return created ? base::Status() : base::Status(created.error());
     }
-    CO_TRY_VOID(co_await client_->patch(*resource, ns, name, api::PatchType::kMerge,
-                                        api::json_text(wanted), step->subresource));
+    const auto how = step->is_strategic ? api::PatchType::kStrategic : api::PatchType::kMerge;
+    CO_TRY_VOID(co_await client_->patch(*resource, ns, name, how, api::json_text(wanted),
+                                        step->subresource));
     co_return base::Status();
 }
 

@@ -60,6 +60,7 @@ struct PatchStep {
 };
 // Makes another object, or changes it.
 struct ApplyStep {
+    bool is_strategic = true;  // of the patch of an existing object; otherwise a JSON merge patch
     std::string subresource;
     Template text;
 };

@@ -167,6 +167,10 @@ base::Result<std::vector<Step>> read_step(const Part& part) {
         TRY_VOID(apply.has_only({"subresource", "template", "type"}));
         ApplyStep step;
         step.subresource = apply.at("subresource").text();
+        const std::string type = apply.at("type").text();
+        step.is_strategic = type.empty() || type == "apply" || type == "strategic";
+        if (!step.is_strategic && type != "merge")
+            return apply.fault("type \"" + type + "\" is not supported");
         TRY(step.text, read_template(apply.at("template")));
         out.push_back(std::move(step));
     }

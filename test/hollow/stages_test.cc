@@ -78,6 +78,36 @@ TEST(StageTemplate, WritesWhatGoWould) {
         EXPECT_EQ(render(c.text, c.dot), c.wanted) << c.text;
 }
 
+// The results are Helm's, which has Go's templates and Sprig.
+TEST(StageTemplate, FunctionsAgreeWithSprig) {
+    const std::pair<const char*, const char*> kCases[] = {
+        {R"({{ replace "a" "bb" "banana" }} {{ replace "" "-" "ab" }})",
+         R"(bbbnbbnbb -a-b-)"},
+        {R"({{ splitList "," "a,,b" }} {{ splitList "" "ab" }} {{ splitList "," "" | len }})",
+         R"([a  b] [a b] 1)"},
+        {R"({{ list 1 "a" nil true | join "+" }} {{ join "+" "ab" }})",
+         R"(1+a+true ab)"},
+        {R"({{ upper "ab" }}|{{ trim " a " }}|{{ trimPrefix "a" "aab" }}|{{ trimSuffix "b" "abb" }})",
+         R"(AB|a|ab|ab)"},
+        {R"({{ hasPrefix "a" "ab" }} {{ hasSuffix "a" "ab" }} {{ contains "b" "abc" }})",
+         R"(true false true)"},
+        {R"({{ add 1 2 "3" }} {{ sub 1 3 }} {{ div -7 2 }} {{ max 1 5 2 }} {{ int "12" }} {{ int64 2.9 }})",
+         R"(6 -2 -3 5 12 2)"},
+        {R"({{ float64 "1.5" }} {{ toString 5 | quote }} {{ dict "b" 1 "a" (list 2) | toJson }})",
+         R"(1.5 "5" {"a":[2],"b":1})"},
+        {R"({{ dict "b" 1 "a" }} {{ hasKey (dict "a" 0) "a" }} {{ get (dict "a" 1) "b" | len }})",
+         R"(map[a: b:1] true 0)"},
+        {R"({{ coalesce 0 "" "x" }} {{ empty list }} {{ and 1 0 2 }} {{ and 1 2 }})",
+         R"(x true 0 2)"},
+        {R"({{ ne 1 2 }} {{ lt 1 2 }} {{ le "b" "a" }} {{ gt 2.5 2.0 }} {{ ge 1 1 }})",
+         R"(true true false true true)"},
+        {R"({{ printf "%.2f %x %d%%" 1.5 255 3 }} {{ len "abc" }} {{ quote "a" 1 }})",
+         R"(1.50 ff 3% 3 "a" "1")"},
+    };
+    for (const auto& [text, wanted] : kCases)
+        EXPECT_EQ(render(text), wanted) << text;
+}
+
 TEST(StageTemplate, NamesWhatIsWrong) {
     const std::pair<const char*, const char*> kCases[] = {
         {"\n{{ nope 1 }}", "template, line 2: function \"nope\" not defined"},

@@ -60,6 +60,36 @@ def kwoks_own_files_are_read():
     theirs.kubectl("delete", "pod", "lives", "--grace-period=1", "--timeout=30s")
 
 
+STEPS = """
+apiVersion: kwok.x-k8s.io/v1alpha1
+kind: Stage
+metadata: {name: steps}
+spec:
+  resourceRef: {kind: ConfigMap}
+  selector: {matchLabels: {state: new}}
+  steps:
+  - patch: {type: json, root: metadata, template: "[{op: replace, path: /labels/state, value: done}]"}
+  - finalizers: {add: [{value: a.io/added}], remove: [{value: a.io/removed}]}
+  - apply: {template: "{apiVersion: v1, kind: Secret, metadata: {name: made, finalizers: [a.io/{{ .metadata.name }}]}}"}
+"""
+
+
+def each_step_of_a_stage_takes_effect():
+    file = stores.root + "/steps.yaml"
+    with open(file, "w") as f:
+        f.write(STEPS)
+    own.start(COXSWAIN, "hollow-nodes", "--insecure", "--server", own.api, "--count", "1", "--name-prefix", "steps-", "--stages", file)
+
+    def finalizers(*what):
+        return sorted(own.kubectl_json("get", *what)["metadata"]["finalizers"])
+
+    for name, made in ("one", ["a.io/one"]), ("two", ["a.io/one", "a.io/two"]):
+        metadata = {"name": name, "labels": {"state": "new"}, "finalizers": ["a.io/kept", "a.io/removed"]}
+        own.kubectl("create", "-f", "-", stdin=json.dumps({"apiVersion": "v1", "kind": "ConfigMap", "metadata": metadata}))
+        eventually("the last step", lambda: finalizers("secret", "made") == made)
+        equal(finalizers("configmap", name), ["a.io/added", "a.io/kept"])
+
+
 def a_bad_file_is_refused_by_name():
     file = stores.root + "/bad.yaml"
     with open(file, "w") as f:
@@ -69,4 +99,4 @@ def a_bad_file_is_refused_by_name():
     contains(said, 'stage x.spec.next.statusTemplate: template, line 1: function "oops" not defined')
 
 
-main([pods_live, kwoks_own_files_are_read, a_bad_file_is_refused_by_name])
+main([pods_live, kwoks_own_files_are_read, each_step_of_a_stage_takes_effect, a_bad_file_is_refused_by_name])
