@@ -282,6 +282,47 @@ TEST_F(EndpointsTest, SlicesOfATerminatingServiceFollowPodsAndNodes) {
     });
 }
 
+TEST_F(EndpointsTest, HintsFollowTheCpuOfReadyWorkers) {
+    test::on_loop(loop_, [this]() -> base::Awaitable<void> {
+        auto hinted = service();
+        (*hinted->mutable_metadata()
+              ->mutable_annotations())["service.kubernetes.io/topology-mode"] = "Auto";
+        server_->put(hinted);
+        const auto put_node = [this](const std::string& zone, bool is_ready, const char* role) {
+            auto made = node(zone, is_ready);
+            auto& labels = *made->mutable_metadata()->mutable_labels();
+            labels["topology.kubernetes.io/zone"] = zone;
+            labels[std::string("node-role.kubernetes.io/") + role] = "";
+            (*made->mutable_status()->mutable_allocatable())["cpu"].set_string("4");
+            server_->put(made);
+        };
+        put_node("a", true, "worker");
+        put_node("b", true, "worker");
+        put_node("c", true, "control-plane");
+        put_node("d", false, "worker");
+        for (const std::string name : {"p", "q", "r", "s"}) {
+            server_->put(pod(name, "a"));
+            set_ready(*server_->find<Pod>("default/" + name));
+        }
+        co_await start(controllers::make_endpointslice(loop_, client_, *informers_, *events_));
+        std::string wanted = "aabb";
+        auto reached = [&] {
+            std::string zones;
+            for (const auto& slice : server_->all<EndpointSlice>())
+                for (const auto& endpoint : slice->endpoints())
+                    for (const auto& zone : endpoint.hints().forzones())
+                        zones += zone.name();
+            std::ranges::sort(zones);
+            return zones == wanted;
+        };
+        EXPECT_TRUE(co_await test::eventually(reached));
+        put_node("b", false, "worker");
+        wanted = "";
+        EXPECT_TRUE(co_await test::eventually(reached));
+        co_await stop();
+    });
+}
+
 TEST(TopologyHints, ZonesGetEndpointsInProportionToTheirCpu) {
     struct Case {
         controllers::ZoneShares shares;

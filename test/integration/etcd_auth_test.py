@@ -143,6 +143,28 @@ def the_election_service_elects_proclaims_and_resigns():
     equal(post("/v3/election/proclaim", {"leader": out["leader"], "value": b64("x")})[1]["message"], "election: not leader")
 
 
+def an_observer_sees_each_leader_and_value():
+    def campaign(value, **more):
+        return post("/v3/election/campaign", {"name": b64("seat"), "value": b64(value), **more})[1]["leader"]
+
+    lease = post("/v3/lease/grant", {"TTL": 600})[1]["ID"]
+    first = campaign("a", lease=lease)
+    observer = stream("/v3/election/observe", {"name": b64("seat")})
+    try:
+        seen = lambda: json.loads(observer.stdout.readline())["result"]["kv"]["value"]
+        equal(seen(), b64("a"))
+        # With the same lease, a campaign only changes the value.
+        equal((campaign("b", lease=lease), seen()), (first, b64("b")))
+        post("/v3/election/resign", {"leader": first})
+        second = campaign("c")
+        equal(seen(), b64("c"))
+        post("/v3/election/resign", {"leader": second})
+    finally:
+        observer.kill()
+        observer.wait()
+    post("/v3/lease/revoke", {"ID": lease})
+
+
 def root_comes_before_auth():
     refused("root user does not exist", "auth", "enable")
     c.etcdctl("user", "add", "root:rootpw")
@@ -405,7 +427,7 @@ def signed_tokens_work_without_tls_and_end_with_a_change():
 
 
 main([two_lockers_take_turns, an_election_has_one_leader_and_tells_it, the_gateway_speaks_json, the_gateway_streams_a_watch,
-      the_lock_service_takes_turns_and_cleans_up, the_election_service_elects_proclaims_and_resigns, root_comes_before_auth,
+      the_lock_service_takes_turns_and_cleans_up, the_election_service_elects_proclaims_and_resigns, an_observer_sees_each_leader_and_value, root_comes_before_auth,
       everybody_gets_what_their_roles_allow, leases_follow_their_keys, a_watch_needs_to_read_all_of_its_range,
       the_gateway_asks_for_a_token, what_is_about_no_key_takes_a_user_or_root, members_are_changed_by_root_through_any_member,
       the_api_server_in_the_process_goes_on, a_revoked_role_takes_effect_at_once, an_empty_password_opens_nothing,

@@ -26,6 +26,7 @@ log.write_text("one\ntwo\nthree\n")
 said.write_text("as you wish\n")
 port = free_port()  # of this test's own server, where ports of pods lead
 SPDY = {"KUBECTL_REMOTE_COMMAND_WEBSOCKETS": "false", "KUBECTL_PORT_FORWARD_WEBSOCKETS": "false"}
+PAGE = '<a href="{prefix}/b">/c</a><img src="d"><a href="http://example.com/e"></a>'
 
 
 class Server(http.server.BaseHTTPRequestHandler):
@@ -37,6 +38,8 @@ class Server(http.server.BaseHTTPRequestHandler):
             self.send_header("location", "/new")
             self.send_header("content-length", "0")
             return self.end_headers()
+        if self.path == "/page":
+            return self.answer(PAGE.format(prefix="").encode(), "text/html")
         self.answer(b"x" * 3_000_000 if self.path == "/large" else json.dumps({"path": self.path, "headers": dict(self.headers.items())}).encode())
 
     def do_POST(self):
@@ -49,8 +52,9 @@ class Server(http.server.BaseHTTPRequestHandler):
             size = len(self.rfile.read(int(self.headers["content-length"])))
         self.answer(str(size).encode())
 
-    def answer(self, body):
+    def answer(self, body, content_type="text/plain"):
         self.send_response(200)
+        self.send_header("content-type", content_type)
         self.send_header("content-length", str(len(body)))
         self.end_headers()
         self.wfile.write(body)
@@ -110,6 +114,20 @@ def logs_are_shown_as_they_are_asked_for():
         contains(out, wanted)
     code, out = c.kubectl("get", "--raw", "/api/v1/namespaces/default/pods/two/log", check=False)
     contains(out, "a container name must be specified for pod two, choose one of: [a b]")
+
+
+def logs_come_by_websocket():
+    for protocol, wanted in ("binary.k8s.io", (0x82, b"three\n")), ("base64.binary.k8s.io", (0x81, base64.b64encode(b"three\n"))):
+        with connect() as s:
+            s.sendall("GET /api/v1/namespaces/default/pods/web/log?tailLines=1 HTTP/1.1\r\nHost: localhost\r\nConnection: Upgrade\r\nUpgrade: websocket\r\n"
+                      f"Sec-WebSocket-Version: 13\r\nSec-WebSocket-Key: AAAAAAAAAAAAAAAAAAAAAA==\r\nSec-WebSocket-Protocol: {protocol}\r\n\r\n".encode())
+            stream = s.makefile("rb")
+            contains(stream.readline(), b" 101 ")
+            list(iter(stream.readline, b"\r\n"))
+            frames = []
+            while (head := stream.read(2))[0] != 0x88:
+                frames.append((head[0], stream.read(head[1])))
+            equal(frames, [(wanted[0], b""), wanted])
 
 
 def logs_are_followed():
@@ -228,6 +246,7 @@ def pods_and_services_are_reached_by_http():
     headers = {k.lower(): v for k, v in seen["headers"].items()}
     equal((headers["x-forwarded-uri"], "authorization" in headers, headers["host"]), (base + "/a%2Fb/", False, f"{address}:{at}"))
 
+    equal(curl(base + "/page"), PAGE.format(prefix=base))
     contains(curl(base + "/old", "-i").lower(), f"location: {base}/new")
     contains(curl(base, "-i").lower(), f"location: {base}/")
     large = pathlib.Path(scratch()) / "large"
@@ -349,7 +368,7 @@ def a_kubelet_that_dies_is_told():
 
 try:
     main([
-        logs_are_shown_as_they_are_asked_for,
+        logs_are_shown_as_they_are_asked_for, logs_come_by_websocket,
         logs_are_followed,
         commands_run_by_websocket_and_by_spdy,
         files_are_copied,
