@@ -42,7 +42,7 @@ REPLACED = {
     "tools/dev package": "true",
     "apt install ./coxswain_*.deb": "true",
     # worker_node_test.py covers workers.
-    "tools/dev package && tools/dev node": "true",
+    "tools/dev node && tools/dev package": "true",
     "apt install ./build/coxswain*.deb": "true",
     "coxctl init --worker": "true",
     "apt remove coxswain": "true",
