@@ -133,6 +133,7 @@ def left_out(all_names):
 
 
 def main(only):
+    harness.require(harness.KUBECTL)
     with open(NAMES) as file:
         names = list(csv.DictReader(file, delimiter="\t", quoting=csv.QUOTE_NONE))
     wanted = [t for t in found if not only or any(o in t[0] or o == t[1].__module__ for o in only)]

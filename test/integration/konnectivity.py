@@ -5,7 +5,7 @@ import os
 import re
 import subprocess
 
-from harness import SOURCE, free_port, run
+from harness import SOURCE, free_port, require, run
 
 
 @contextlib.contextmanager
@@ -19,6 +19,8 @@ def konnectivity(path, identity):
         agent = f"""--proxy-server-port={agents} --ca-cert={certificate} --health-server-port={free_port()}
             --admin-server-port={free_port()}"""
         commands = [[programs + "/server", *server.split()], [programs + "/agent", *agent.split()]]
+    else:
+        require("node", SOURCE / ".cache/etcd3")
     processes = [subprocess.Popen(command) for command in commands]
     metrics = "curl", "-s", f"http://127.0.0.1:{admin}/metrics"
     try:

@@ -5,7 +5,7 @@ import json
 import os
 import pathlib
 
-from harness import COXSWAIN, KUBECTL, SOURCE, equal, run, scratch
+from harness import COXSWAIN, KUBECTL, SOURCE, equal, require, run, scratch
 
 EXAMPLES = SOURCE / "examples/simulate"
 HERE = pathlib.Path(scratch())
@@ -78,6 +78,7 @@ def service(name: str, **spec: object) -> dict:
 
 def tools_environment() -> dict[str, str]:
     """For scripts that run coxctl and kubectl by name."""
+    require(KUBECTL)
     directories = [os.path.abspath(os.path.dirname(program)) for program in (COXSWAIN, KUBECTL)]
     return {"PATH": ":".join([*directories, os.environ["PATH"]]), "KUBECACHEDIR": str(HERE / "cache")}
 

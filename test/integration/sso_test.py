@@ -12,10 +12,11 @@ import time
 import urllib.parse
 
 from configured_api import ConfiguredApi, bearer, certificate, config, kubeconfig, write
-from harness import SOURCE, Cluster, Failure, contains, equal, eventually, free_port, kubectl, main
+from harness import SOURCE, Cluster, Failure, contains, equal, eventually, free_port, kubectl, main, require
 from stores import spawn
 
 MODULE = SOURCE / ".cache/oidc/node_modules/oidc-provider/lib/index.js"
+require("node", MODULE)
 CERT, KEY = certificate("provider")
 CALLBACK = "http://127.0.0.1/done"
 
