@@ -99,10 +99,14 @@ class Missing(Skip):
     """The same, and the later tests, which would go on from this one, cannot run either."""
 
 
+absent = []  # each Missing that was raised, in any thread
+
+
 def require(*paths):
     for path in paths:
         if not (os.path.exists(path) if os.path.isabs(path) else shutil.which(path, path=os.environ["PATH"] + ":/usr/sbin")):
-            raise Missing(f"{path} is not installed; run tools/dev setup")
+            absent.append(Missing(f"{path} is not installed; run tools/dev setup"))
+            raise absent[-1]
 
 
 def skip_program(kind, error, trace):
@@ -236,6 +240,10 @@ def main(tests):
             missing = e if isinstance(e, Missing) else None
             print(f"ok {i} - {test.__name__} # SKIP {e}", flush=True)
         except Exception:  # noqa: BLE001: whatever it is, the test failed
+            if absent:  # another thread has ended for that reason
+                missing = absent[0]
+                print(f"ok {i} - {test.__name__} # SKIP {missing}", flush=True)
+                continue
             bad = True
             print(f"not ok {i} - {test.__name__}", flush=True)
             for line in traceback.format_exc().splitlines():

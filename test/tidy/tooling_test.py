@@ -51,6 +51,8 @@ def a_missing_tool_skips_what_depends_on_it() -> None:
         return run(sys.executable, "-c", "from harness import *; " + code, env=env, cwd=SOURCE / "test/integration")
 
     contains(output("kubectl()"), "1..0 # SKIP")
+    in_thread = "import threading; t = threading.Thread(target=kubectl); main([t.start, t.join, lambda: 1 / 0])"
+    contains(output(in_thread), "ok 3 - <lambda> # SKIP")
     equal(output("main([scratch, kubectl, free_port])").count("kubectl is not installed; run tools/dev setup"), 2)
 
 
