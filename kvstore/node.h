@@ -6,6 +6,7 @@
 #include <atomic>
 #include <cstdint>
 #include <functional>
+#include <map>
 #include <memory>
 #include <optional>
 #include <string>
@@ -202,6 +203,9 @@ class Node {
                     Done<etcdserverpb::LeaseKeepAliveResponse> done) {
         lease_keep_alive(request.id(), std::move(done));
     }
+    // Calls `then` once each of these members has responded after its tick, or counts as lost.
+    void after_roll_call(std::map<raft::NodeId, std::uint64_t> heard_at,
+                         base::UniqueFunction<void()> then);
     template <class T>
     void change_members(const std::vector<MembershipChange>& changes, Done<T> done);
     void revoke_expired();

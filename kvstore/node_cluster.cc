@@ -63,17 +63,40 @@ void Node::member_list(bool linearizable, Done<pb::MemberListResponse> done) {
     });
 }
 
+void Node::after_roll_call(std::map<raft::NodeId, std::uint64_t> heard_at,
+                           base::UniqueFunction<void()> then) {
+    const auto& progress = replica_.core().progress();
+    std::erase_if(heard_at, [&](const auto& member) {
+        const auto it = progress.find(member.first);
+        return it == progress.end() || !it->second.alive() || it->second.heard_at > member.second;
+    });
+    if (heard_at.empty()) return then();
+    ask_again_.push_back([this, silent = std::move(heard_at), t = std::move(then)]() mutable {
+        after_roll_call(std::move(silent), std::move(t));
+    });
+    plan_tick();
+}
+
 template <class T>
 void Node::change_members(const std::vector<MembershipChange>& changes, Done<T> done) {
-    replica_.change_membership(
-        changes, [this, d = std::move(done)](base::Result<std::vector<Member>> members) mutable {
-            if (!members) return d(members.error());
-            T response;
-            fill_header(response.mutable_header());
-            for (const auto& member : *members)
-                fill_member(member, response.add_members());
-            d(std::move(response));
-        });
+    auto respond = [this, d = std::move(done)](base::Result<std::vector<Member>> members) mutable {
+        if (!members) return d(members.error());
+        T response;
+        fill_header(response.mutable_header());
+        for (const auto& member : *members)
+            fill_member(member, response.add_members());
+        d(std::move(response));
+    };
+    // A stopped member counts as alive for two more election timeouts. A new quorum must not
+    // depend on it.
+    std::map<raft::NodeId, std::uint64_t> heard_at;
+    for (const auto& [id, progress] : replica_.core().progress())
+        if (id != replica_.id()) heard_at[id] = progress.heard_at;
+    for (const MembershipChange& change : changes)
+        if (change.kind != MembershipChange::Kind::kPromote) heard_at.erase(change.member.id);
+    after_roll_call(std::move(heard_at), [this, changes, r = std::move(respond)]() mutable {
+        replica_.change_membership(changes, std::move(r));
+    });
 }
 
 // The one that is to come is not there yet, and counts: those who are must be a majority without

@@ -49,6 +49,16 @@ def refusals_in_etcds_words():
     contains(out, "has no member with the peer URL")
 
 
+def a_removal_does_not_count_on_a_member_that_has_just_stopped():
+    leads = next(s["id"] for s in json.loads(coxctl("status", "-o", "json"))["members"] if s["leader"])
+    ids = {m["name"]: m["id"] for m in members()}
+    leader, stopped, running = sorted(olds, key=lambda s: ids[s.name] != leads)
+    stopped.kill()
+    contains(run(COXCTL, "member", "remove", ids[running.name], "--endpoints", "http://" + leader.client, check=False)[1], "unhealthy cluster")
+    contains(stores.etcdctl(leader.client, "put", "quorum", "kept"), "OK")
+    stopped.start().ready()
+
+
 def a_learner_serves_little(learner):
     """As etcd's: its state, snapshots, and ranges that need no leader."""
     refusal = ([], 9, "etcdserver: rpc not supported for learner")
@@ -150,5 +160,6 @@ def a_store_alone_becomes_a_cluster():
 
 
 if __name__ == "__main__":
-    main([start, refusals_in_etcds_words, all_members_are_replaced_under_load, nothing_is_lost_and_all_agree,
+    main([start, refusals_in_etcds_words, a_removal_does_not_count_on_a_member_that_has_just_stopped,
+          all_members_are_replaced_under_load, nothing_is_lost_and_all_agree,
           a_member_that_joined_restarts_from_its_own_directory, a_leader_gets_another_address, a_store_alone_becomes_a_cluster, a_removed_member_does_not_start_again])
