@@ -84,7 +84,8 @@ class CustomRules final : public KindRules {
 
     api::ObjectPtr shown(const Resource& resource, api::ObjectPtr stored,
                          std::int64_t revision) const override {
-        return api::complete_custom(resource, std::move(stored), revision);
+        return api::complete_custom(resource, std::move(stored), revision,
+                                    resource.custom->stored());
     }
 
     std::string deprecation(const Resource& resource) const override {

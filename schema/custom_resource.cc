@@ -147,9 +147,11 @@ void CustomResources::set(const Ptr<CustomResourceDefinition>& definition) {
         return;
     Versions found;
     std::vector<CustomResource*> all;
+    int written = 0;
     for (int i = 0; i < definition->spec().versions_size(); ++i) {
         const auto& version = definition->spec().versions(i);
-        if (!version.served() && !version.storage()) continue;
+        // The others are needed too: objects and their managedFields may still be in them.
+        if (version.served() || version.storage()) ++written;
         auto made = std::make_unique<CustomResource>(*definition, i);
         auto& known = known_[identity(made->info())];
         if (known == nullptr) known = std::move(made);
@@ -162,7 +164,7 @@ void CustomResources::set(const Ptr<CustomResourceDefinition>& definition) {
         resource->versions_.assign(all.begin(), all.end());
         // With several versions, an object may have been written by the schema of another one.
         resource->info_.complete_since =
-            all.size() == 1 ? version_of(*definition) : std::numeric_limits<std::int64_t>::max();
+            written == 1 ? version_of(*definition) : std::numeric_limits<std::int64_t>::max();
     }
     std::sort(found.served.begin(), found.served.end(), [](const auto* a, const auto* b) {
         return is_preferred_version(a->info().version, b->info().version);
@@ -208,14 +210,12 @@ const ResourceInfo* CustomResources::stored(std::string_view name) const {
                                                                     : &it->second.stored->info();
 }
 
-ObjectPtr complete_custom(const ResourceInfo& resource, ObjectPtr object, std::int64_t revision) {
+ObjectPtr complete_custom(const ResourceInfo& resource, ObjectPtr object, std::int64_t revision,
+                          const CustomResource& stored) {
     if (revision >= resource.complete_since) return object;
     auto fields = custom_fields(*object);
     const auto before = fields;
     // It gets the defaults of the version that it is stored in, and none of the one that shows it.
-    // Where a webhook lies between, `object` is still in the first.
-    const CustomResource& stored =
-        resource.converted_by_webhook ? *resource.custom : resource.custom->stored();
     stored.schema().prune(&fields);
     stored.schema().set_defaults(&fields);
     if (&stored != resource.custom) resource.custom->schema().prune(&fields);

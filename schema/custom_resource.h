@@ -115,7 +115,9 @@ base::Status read_custom(const ResourceInfo& resource, Message* object, JsonProb
                          structural::Nulls nulls = structural::Nulls::kDrop);
 // Fills in what its schema says.
 void set_custom_defaults(const ResourceInfo& resource, Message* object);
-// An object as it was stored at `revision`, with what the definition has come to say since.
-ObjectPtr complete_custom(const ResourceInfo& resource, ObjectPtr object, std::int64_t revision);
+// An object as it was stored at `revision` in the version `stored`, with what the definition has
+// come to say since. If a webhook converts it, that must be the version of `resource`.
+ObjectPtr complete_custom(const ResourceInfo& resource, ObjectPtr object, std::int64_t revision,
+                          const CustomResource& stored);
 
 }  // namespace api

@@ -245,7 +245,11 @@ std::shared_ptr<const Cached> Cached::in_version(const std::shared_ptr<const Cac
 }
 
 const api::ResourceInfo& Cached::stored_in(const api::ResourceInfo& resource) const {
-    if (!resource.converted_by_webhook) return resource;
+    return resource.converted_by_webhook ? stored_version(resource) : resource;
+}
+
+const api::ResourceInfo& Cached::stored_version(const api::ResourceInfo& resource) const {
+    if (resource.custom->versions().size() == 1) return resource;
     const auto type = api::peek_type(bytes());
     const auto* found =
         type ? kinds::rules_of(resource).in_version(resource, type->api_version) : nullptr;
@@ -274,7 +278,10 @@ api::ObjectPtr Cached::object() const {
     api::ObjectPtr made = source == nullptr ? decode() : source->object();
     if (source != nullptr && (resource_.custom == nullptr || !is_complete())) {
         const api::ObjectPtr stored = made;
-        made = kinds::rules_of(resource_).shown(resource_, stored, 0);
+        made = resource_.custom == nullptr
+                   ? kinds::rules_of(resource_).shown(resource_, stored, 0)
+                   : api::complete_custom(resource_, stored, 0,
+                                          *source->stored_version(resource_).custom);
         if (resource_.custom != nullptr && made == stored) {
             const std::lock_guard of_source(mutex_of(source));
             source->views_->complete_in = schema_id(*resource_.custom);

@@ -102,6 +102,8 @@ class Cached {
     bool is_in(const api::ResourceInfo& resource) const;
     // Of a custom resource: whether pruning and defaults are known to leave its text as it is.
     bool is_complete() const;
+    // The version of a custom resource that its bytes name, or else the storage version.
+    const api::ResourceInfo& stored_version(const api::ResourceInfo& resource) const;
     // The kept encoding in `slot` if it has this `type`; otherwise what `make` gives.
     enum class Encoding : std::uint8_t { kJson, kProtobuf, kJsonEvent, kProtobufEvent, kCount };
     template <class Make>
