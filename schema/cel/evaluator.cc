@@ -19,40 +19,31 @@ constexpr std::int64_t kListCost = 10, kMapCost = 30, kRoundCost = 3;
 constexpr int kFreeSteps = 8;
 // The work of one expression, for each unit of its cost limit.
 constexpr std::int64_t kWorkPerCost = 8;
-// The bytes in a unit of work. Comparing is much faster than parsing or copying.
-constexpr std::int64_t kReadBytes = 10, kComparedBytes = 256;
+// The bytes in a unit of work.
+constexpr std::int64_t kReadBytes = 10;
 constexpr std::int64_t kEndless = std::numeric_limits<std::int64_t>::max() / 4;
 
 Value no_overload() {
     return Value::error("no such overload");
 }
 
-// How much there is to look through: a unit for `unit` bytes, or for an element. A list may hold
+// How much there is to look through: a unit for kReadBytes, or for an element. A list may hold
 // the same list many times over, so it is kEndless above `most`.
-std::int64_t weight(const Value& v, std::int64_t most, std::int64_t unit = kReadBytes) {
-    if (v.as<Value::Text>() != nullptr) return std::ssize(v.text()) / unit;
-    if (const auto* bytes = v.as<Value::Bytes>()) return std::ssize(*bytes->bytes) / unit;
+std::int64_t weight(const Value& v, std::int64_t most) {
+    if (v.as<Value::Text>() != nullptr) return std::ssize(v.text()) / kReadBytes;
+    if (const auto* bytes = v.as<Value::Bytes>()) return std::ssize(*bytes->bytes) / kReadBytes;
     if (const auto* optional = v.as<Value::Optional>())
-        return optional->value ? weight(*optional->value, most, unit) : 0;
+        return optional->value ? weight(*optional->value, most) : 0;
     std::int64_t out = 0;
     if (const List* list = v.list())
         for (std::size_t i = 0; i < list->size() && out <= most; ++i)
-            out += 1 + weight(list->at(i), most - out - 1, unit);
+            out += 1 + weight(list->at(i), most - out - 1);
     if (const Map* map = v.map())
         for (std::size_t i = 0; i < map->size() && out <= most; ++i) {
             const auto value = map->find(map->key(i));
-            out += 1 + (value ? weight(*value, most - out - 1, unit) : 0);
+            out += 1 + (value ? weight(*value, most - out - 1) : 0);
         }
     return out > most ? kEndless : out;
-}
-
-// The weight of the lighter one, found in time that does not depend on the heavier one.
-std::int64_t lesser_weight(const Value& a, const Value& b, std::int64_t most) {
-    for (std::int64_t bound = 16;; bound *= 4) {
-        const std::int64_t lesser =
-            std::min(weight(a, bound, kComparedBytes), weight(b, bound, kComparedBytes));
-        if (lesser <= bound || bound > most) return lesser;
-    }
 }
 
 // A tenth of the lesser size. To the estimate, numbers and objects have none.
@@ -82,21 +73,7 @@ bool is_search(const Expr& call) {
     return call.name == "distinct" || call.name.starts_with("sets.");
 }
 
-// Of the comparisons until `wanted` is found.
-std::int64_t membership_work(const Value& wanted, const List& list, std::int64_t most) {
-    std::int64_t out = 1 + static_cast<std::int64_t>(list.size());
-    // For a light value, weighing each element would take much longer than comparing it.
-    constexpr std::int64_t kLight = 64;
-    const std::int64_t own = weight(wanted, kLight, kComparedBytes);
-    for (std::size_t i = 0; own > 0 && i < list.size(); ++i) {
-        const Value element = list.at(i);
-        out += own <= kLight ? own : lesser_weight(wanted, element, most);
-        if (out > most) return kEndless;
-        if (equals(wanted, element)) break;
-    }
-    return out;
-}
-
+// Without that of its Comparer, which is known only afterwards.
 std::int64_t call_work(const Expr& call, const Overload& overload, std::span<const Value> args,
                        std::int64_t most) {
     constexpr std::int64_t kCompile = 100;
@@ -104,18 +81,20 @@ std::int64_t call_work(const Expr& call, const Overload& overload, std::span<con
     if (overload.cost == Cost::kNumber)
         return std::clamp<std::int64_t>(*args[0].as<std::int64_t>(), 1, kEndless);
     if (call.name == "@in" && args[1].list() != nullptr)
-        return membership_work(args[0], *args[1].list(), most);
+        return 1 + static_cast<std::int64_t>(args[1].size());
     // The sum shares their elements.
     if (call.name == "_+_" && args[0].list() != nullptr &&
         args[0].list()->merge() == Type::Merge::kAtomic)
         return 1 + static_cast<std::int64_t>(args[0].size() + args[1].size());
     if (is_search(call))
         return times(1 + static_cast<std::int64_t>(args[0].size()),
-                     1 + weight(args.back(), most, kComparedBytes)) +
-               weight(args[0], most);
+                     1 + static_cast<std::int64_t>(args.back().size())) +
+               weight(args[0], most) + weight(args.back(), most);
     for (const auto& arg : args)
         if (arg.as<Value::Text>() != nullptr) texts += weight(arg, most);
     if (overload.cost == Cost::kConstant) return texts;
+    if (overload.cost == Cost::kFind)
+        return times(texts, std::int64_t(1 + (args[1].text().size() / Comparer::kUnitBytes)));
     for (const auto& arg : args) {
         const std::int64_t w = weight(arg, most);
         if (w == kEndless) return w;
@@ -184,6 +163,10 @@ bool Evaluator::spend(std::int64_t cost, std::int64_t work) {
     work_ = std::min(work_ + work, (kWorkPerCost * limit_) + 1);
     if (work_ > kWorkPerCost * limit_) cancel_as_overworked();
     return !cancelled();
+}
+
+Comparer Evaluator::comparer() const {
+    return Comparer((kWorkPerCost * limit_) - work_);
 }
 
 void Evaluator::cancel_as_overworked() {
@@ -272,12 +255,14 @@ Value Evaluator::call(const Expr& e) {
         if (args.back().is_error()) return args.back();
     }
     if (e.name == "_==_" || e.name == "_!=_") {
-        if (!spend(equality_cost(args[0], args[1]), 1 + lesser_weight(args[0], args[1], limit_)))
+        Comparer equal = comparer();
+        const bool is_equal = equal(args[0], args[1]);
+        if (!spend(equality_cost(args[0], args[1]), 1 + equal.work()))
             return Value::error("operation cancelled: actual cost limit exceeded");
         if (e.name == "_==_" && args[0].opaque() != nullptr && !args[1].is_null() &&
             !is_of(args[1], *args[0].type()))
             return no_overload();
-        return equals(args[0], args[1]) == (e.name == "_==_");
+        return is_equal == (e.name == "_==_");
     }
     const bool optional =
         e.name == "_[?_]" || (e.name == "_[_]" && args[0].as<Value::Optional>() != nullptr);
@@ -326,7 +311,10 @@ Value Evaluator::dispatch(const Expr& e, std::span<const Value> args) {
             return Value::error("operation cancelled: actual cost limit exceeded");
         if (e.regex && e.name == "find") return std::string(e.regex->find(args[0].text()));
         if (e.regex) return e.regex->matches(args[0].text());
-        Value out = overload->run(args);
+        Comparer equal = comparer();
+        Value out = overload->run({args, equal});
+        if (equal.work() > 0 && !spend(0, equal.work()))
+            return Value::error("operation cancelled: actual cost limit exceeded");
         // built_ bounds the results of the other functions.
         const bool may_multiply =
             overload->cost == Cost::kProduct || overload->cost == Cost::kRegex;

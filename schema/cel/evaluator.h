@@ -31,6 +31,8 @@ class Evaluator {
     bool spend(std::int64_t cost) { return spend(cost, cost); }
     bool spend(std::int64_t cost, std::int64_t work);
     bool spend_on_call(const Expr& e, const Overload& overload, std::span<const Value> args);
+    // Limited to the work that is left.
+    Comparer comparer() const;
     void cancel_as_overworked();
     Value select(const Expr& e);
     Value field(const Value& target, const Expr& e);

@@ -11,7 +11,9 @@
 
 namespace api::cel {
 
-using Arguments = std::span<const Value>;
+struct Arguments : std::span<const Value> {
+    Comparer& equal;  // the caller pays for its work
+};
 
 // How the time that a call takes grows.
 enum class Cost {
@@ -19,6 +21,7 @@ enum class Cost {
     kPrefix,    // with the size of the second argument
     kConstant,  // but for reading texts
     kLinear,    // with the size of the arguments
+    kFind,      // the same, and the second text may be compared at each place of the first
     kProduct,   // with the arguments' sizes, multiplied; the square of a single one
     kRegex,     // the same, and a pattern is compiled
     kNumber,    // with the number that is its argument

@@ -113,14 +113,14 @@ constexpr Function kFunctions[] = {
      [](Arguments args) -> Value { return contains(Cidr::get(args[0]), Ip::get(args[1])); }},
     {"(net.CIDR).containsIP(string): bool",
      [](Arguments args) -> Value {
-         const Value a = ip(args.subspan(1));
+         const Value a = ip({args.subspan(1), args.equal});
          return a.is_error() ? a : Value(contains(Cidr::get(args[0]), Ip::get(a)));
      }},
     {"(net.CIDR).containsCIDR(net.CIDR): bool",
      [](Arguments args) -> Value { return contains(Cidr::get(args[0]), Cidr::get(args[1])); }},
     {"(net.CIDR).containsCIDR(string): bool",
      [](Arguments args) -> Value {
-         const Value n = cidr(args.subspan(1));
+         const Value n = cidr({args.subspan(1), args.equal});
          return n.is_error() ? n : Value(contains(Cidr::get(args[0]), Cidr::get(n)));
      }},
     {"(net.CIDR).ip(): net.IP",

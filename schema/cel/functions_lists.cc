@@ -125,7 +125,7 @@ Value distinct(Arguments args) {
     std::vector<Value> out;
     for (auto& element : elements(args[0]))
         if (std::none_of(out.begin(), out.end(),
-                         [&](const Value& v) { return equals(v, element); }))
+                         [&](const Value& v) { return args.equal(v, element); }))
             out.push_back(std::move(element));
     return out;
 }
@@ -157,11 +157,11 @@ Value range(Arguments args) {
     return out;
 }
 
-Value contains_all(const Value& list, const Value& wanted) {
+Value contains_all(const Value& list, const Value& wanted, Comparer& equal) {
     const std::vector<Value> all = elements(list);
     for (const auto& v : elements(wanted))
         if (std::none_of(all.begin(), all.end(),
-                         [&](const Value& other) { return equals(v, other); }))
+                         [&](const Value& other) { return equal(v, other); }))
             return false;
     return true;
 }
@@ -169,7 +169,7 @@ Value intersect(Arguments args) {
     const std::vector<Value> all = elements(args[0]);
     for (const auto& v : elements(args[1]))
         if (std::any_of(all.begin(), all.end(),
-                        [&](const Value& other) { return equals(v, other); }))
+                        [&](const Value& other) { return args.equal(v, other); }))
             return true;
     return false;
 }
@@ -215,11 +215,11 @@ constexpr Function kFunctions[] = {
      Cost::kConstant},
     {"lists.range(int): list(int)", range, Cost::kNumber},
     {"sets.contains(list(A), list(A)): bool",
-     [](Arguments args) { return contains_all(args[0], args[1]); }, Cost::kProduct},
+     [](Arguments args) { return contains_all(args[0], args[1], args.equal); }, Cost::kProduct},
     {"sets.equivalent(list(A), list(A)): bool",
      [](Arguments args) -> Value {
-         return contains_all(args[0], args[1]).is_true() &&
-                contains_all(args[1], args[0]).is_true();
+         return contains_all(args[0], args[1], args.equal).is_true() &&
+                contains_all(args[1], args[0], args.equal).is_true();
      },
      Cost::kProduct},
     {"sets.intersects(list(A), list(A)): bool", intersect, Cost::kProduct},

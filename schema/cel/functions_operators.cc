@@ -122,7 +122,7 @@ Value subtract_times(Arguments args) {
 Value in_list(Arguments args) {
     const List& list = *args[1].list();
     for (std::size_t i = 0; i < list.size(); ++i)
-        if (equals(args[0], list.at(i))) return true;
+        if (args.equal(args[0], list.at(i))) return true;
     return false;
 }
 // Some maps answer by an empty one for keys that they do not have: then the keys themselves count.

@@ -21,10 +21,14 @@ std::string_view view(json::string_view s) {
     return {s.data(), s.size()};
 }
 
+const TypePtr& dyn_type() {
+    static const TypePtr kDyn = make_type(Kind::kDyn);
+    return kDyn;
+}
+
 // The type of what a list or map has in it.
 const TypePtr& inner(const Type& type) {
-    static const TypePtr kDyn = make_type(Kind::kDyn);
-    return type.params.empty() ? kDyn : type.params.back();
+    return type.params.empty() ? dyn_type() : type.params.back();
 }
 
 class JsonList final : public List {
@@ -87,17 +91,16 @@ class JsonObject final : public Map {
     }
     bool is_object() const override { return true; }
     // Fields that the type does not know count, too.
-    bool equals(const Map& other) const override {
+    bool equals(const Map& other, Comparer& equal) const override {
         const auto* object = dynamic_cast<const JsonObject*>(&other);
-        if (object == nullptr) return Map::equals(other);
+        if (object == nullptr) return Map::equals(other, equal);
         if (object_.size() != object->object_.size()) return false;
         for (const auto& field : object_) {
             const auto* value = object->object_.if_contains(field.key());
             const auto* known = type_->field(escape_name(view(field.key())));
-            if (value == nullptr) return false;
-            if (known == nullptr ? field.value() != *value
-                                 : !cel::equals(Value::from_json(field.value(), known->type),
-                                                Value::from_json(*value, known->type)))
+            if (!equal.visit(view(field.key())) || value == nullptr) return false;
+            const TypePtr& type = known == nullptr ? dyn_type() : known->type;
+            if (!equal(Value::from_json(field.value(), type), Value::from_json(*value, type)))
                 return false;
         }
         return true;

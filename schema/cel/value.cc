@@ -95,11 +95,12 @@ class OwnMap final : public Map, public Built {
 };
 
 // `a` and `b` have as many elements. Those without a key of their own are compared in order.
-bool equal_in_any_order(const List& a, const List& b) {
+bool equal_in_any_order(const List& a, const List& b, Comparer& equal) {
     std::map<std::string, Value> by_key;
     for (std::size_t i = 0; i < b.size(); ++i) {
         Value element = b.at(i);
         std::string key = a.key_of(element);
+        if (!equal.visit(key)) return false;
         if (key.empty()) key = "#" + std::to_string(i);
         by_key.emplace(std::move(key), std::move(element));
     }
@@ -107,17 +108,17 @@ bool equal_in_any_order(const List& a, const List& b) {
         const Value element = a.at(i);
         const std::string key = a.key_of(element);
         const auto it = by_key.find(key.empty() ? "#" + std::to_string(i) : key);
-        if (it == by_key.end() || !equals(element, it->second)) return false;
+        if (!equal.visit(key) || it == by_key.end() || !equal(element, it->second)) return false;
     }
     return true;
 }
 
-bool equal_lists(const List& a, const List& b) {
+bool equal_lists(const List& a, const List& b, Comparer& equal) {
     if (a.size() != b.size()) return false;
-    if (a.merge() != Type::Merge::kAtomic) return equal_in_any_order(a, b);
-    if (b.merge() != Type::Merge::kAtomic) return equal_in_any_order(b, a);
+    if (a.merge() != Type::Merge::kAtomic) return equal_in_any_order(a, b, equal);
+    if (b.merge() != Type::Merge::kAtomic) return equal_in_any_order(b, a, equal);
     for (std::size_t i = 0; i < a.size(); ++i)
-        if (!equals(a.at(i), b.at(i))) return false;
+        if (!equal.visit() || !equal(a.at(i), b.at(i))) return false;
     return true;
 }
 
@@ -154,12 +155,13 @@ std::string List::key_of(const Value& element) const {
     return key_text(element);
 }
 
-bool Map::equals(const Map& other) const {
+bool Map::equals(const Map& other, Comparer& equal) const {
     if (size() != other.size()) return false;
     for (std::size_t i = 0; i < size(); ++i) {
         const Value k = key(i);
+        if (!equal.visit(k.as<Value::Text>() != nullptr ? k.text() : "")) return false;
         const auto left = find(k), right = other.find(k);
-        if (!left || !right || !cel::equals(*left, *right)) return false;
+        if (!left || !right || !equal(*left, *right)) return false;
     }
     return true;
 }
@@ -220,18 +222,27 @@ std::size_t Value::size() const {
 }
 
 bool equals(const Value& a, const Value& b) {
+    return Comparer(INT64_MAX)(a, b);
+}
+
+bool Comparer::operator()(const Value& a, const Value& b) {
+    if (work_ > limit_) return false;
     if (a.is_number() && b.is_number()) return compare_numbers(a, b) == 0;
     if (a.as<Value::Text>() != nullptr && b.as<Value::Text>() != nullptr)
-        return a.text() == b.text();
-    if (a.list() != nullptr && b.list() != nullptr) return equal_lists(*a.list(), *b.list());
-    if (a.map() != nullptr && b.map() != nullptr) return a.map()->equals(*b.map());
+        return a.text().size() == b.text().size() && spend(a.text().size() / kUnitBytes) &&
+               a.text() == b.text();
+    // Both may just have been decoded.
+    if (a.as<Value::Bytes>() != nullptr && b.as<Value::Bytes>() != nullptr)
+        return spend((a.size() + b.size()) / kUnitBytes) && compare(a, b) == 0;
+    if (a.list() != nullptr && b.list() != nullptr) return equal_lists(*a.list(), *b.list(), *this);
+    if (a.map() != nullptr && b.map() != nullptr) return a.map()->equals(*b.map(), *this);
     if (a.opaque() != nullptr && b.opaque() != nullptr)
         return a.opaque()->type_name() == b.opaque()->type_name() &&
                a.opaque()->equals(*b.opaque());
     if (const auto* x = a.as<Value::Optional>(), *y = b.as<Value::Optional>();
         x != nullptr && y != nullptr)
         return x->value == nullptr || y->value == nullptr ? x->value == y->value
-                                                          : equals(*x->value, *y->value);
+                                                          : (*this)(*x->value, *y->value);
     if (const auto* x = a.as<TypePtr>(), *y = b.as<TypePtr>(); x != nullptr && y != nullptr)
         return (*x)->kind == (*y)->kind && (*x)->name == (*y)->name;
     if (a.is_null() && b.is_null()) return true;

@@ -15,6 +15,7 @@
 
 namespace api::cel {
 
+class Comparer;
 class Value;
 
 class List {
@@ -37,7 +38,7 @@ class Map {
     virtual Value key(std::size_t i) const = 0;
     // Whether it has fields of a type, not keys.
     virtual bool is_object() const { return false; }
-    virtual bool equals(const Map& other) const;
+    virtual bool equals(const Map& other, Comparer& equal) const;
 };
 
 // Types of libraries: quantities, addresses, ….
@@ -143,6 +144,26 @@ class Value {
 // As == in expressions: numbers by their value, whatever their type; what cannot be compared is
 // not equal.
 bool equals(const Value& a, const Value& b);
+
+// equals() with a limit on the work of all its calls: one unit for each nested value that it
+// visits, and for each kUnitBytes. Beyond the limit, it returns false at once.
+class Comparer {
+  public:
+    static constexpr std::size_t kUnitBytes = 256;
+
+    explicit Comparer(std::int64_t limit) : limit_(limit) {}
+    bool operator()(const Value& a, const Value& b);
+    // Counts a nested value and its key. False beyond the limit.
+    bool visit(std::string_view key = {}) { return spend(1 + (key.size() / kUnitBytes)); }
+    std::int64_t work() const { return work_; }
+
+  private:
+    bool spend(std::size_t work) { return (work_ += static_cast<std::int64_t>(work)) <= limit_; }
+
+    std::int64_t limit_;
+    std::int64_t work_ = 0;
+};
+
 // -1, 0 or 1; nullopt for what has no order (also NaN).
 std::optional<int> compare(const Value& a, const Value& b);
 

@@ -20,6 +20,7 @@ namespace {
 // What an expression, and all of an object's, may cost: upstream's limits.
 constexpr std::int64_t kCallLimit = 1'000'000;
 constexpr std::int64_t kBudget = 10'000'000;
+constexpr std::int64_t kWork = kBudget * cel::kTotalWorkPerCost;  // ours
 constexpr std::size_t kLongestMessage = 5 << 10;
 
 // A place in the object and what was there before, as far as that can be told.
@@ -47,12 +48,17 @@ struct Place {
     }
 };
 
-bool changes_only_metadata(const Place& root) {
-    return root.old_object != nullptr && root.object->size() == root.old_object->size() &&
-           std::ranges::all_of(*root.object, [&](const auto& field) {
-               const json::value* old = root.old_object->if_contains(field.key());
-               return field.key() == "metadata" || (old != nullptr && *old == field.value());
-           });
+// Whether it is an update that changes no other top-level fields.
+bool changes_only(const Place& root, std::initializer_list<std::string_view> fields) {
+    const auto includes = [&](const json::object& all, const json::object& some) {
+        return std::ranges::all_of(some, [&](const auto& field) {
+            const json::value* other = all.if_contains(field.key());
+            return std::ranges::count(fields, std::string_view(field.key())) > 0 ||
+                   (other != nullptr && *other == field.value());
+        });
+    };
+    return root.old_object != nullptr && includes(*root.old_object, *root.object) &&
+           includes(*root.object, *root.old_object);
 }
 
 class Runner {
@@ -85,6 +91,7 @@ class Runner {
             Place child{&field.value(), nullptr, nullptr, nullptr, node};
             if (old != nullptr) child.old_value = old->if_contains(field.key());
             child.anew = at.is_root() && (name == "apiVersion" || name == "kind");
+            if (at.is_root()) is_beside_status_ = name != "status";
             const bool known = place.node->properties.contains(name);
             run(child, around, known ? at.field(name) : at.key(name));
         }
@@ -109,6 +116,7 @@ class Runner {
     }
 
     void run_rule(const Rule& rule, const Place& place, const Place& parent, const Path& at) {
+        if (checks_only_status_ && is_beside_status_) return;
         if (!rule.program) return fault(place, at, "rule compile error: " + rule.error);
         if (rule.uses_old && !place.has_old() && !rule.optional_old) return;
         Value variables[2] = {place.now(), {}};
@@ -121,8 +129,13 @@ class Runner {
         if (!outcome.is_overworked) budget_ -= outcome.cost;
         // Limits that upstream lacks must not freeze an object that was accepted.
         if (outcome.is_overworked || work_left_ < 0) {
-            stopped_ = changes_only_metadata(root_);
+            stopped_ = changes_only(root_, {"metadata"});
             if (stopped_ || (work_left_ >= 0 && place.is_same())) return;
+            if (is_beside_status_ && changes_only(root_, {"metadata", "status"})) {
+                checks_only_status_ = true;
+                work_left_ = kWork;
+                return;
+            }
         }
         if (budget_ < 0 || work_left_ < 0) {
             stopped_ = true;
@@ -192,8 +205,10 @@ class Runner {
     std::string prefix_;
     FieldErrors& errors_;
     std::int64_t budget_ = kBudget;
-    std::int64_t work_left_ = kBudget * cel::kTotalWorkPerCost;
+    std::int64_t work_left_ = kWork;
     Place root_;
+    bool is_beside_status_ = false;  // in another top-level field
+    bool checks_only_status_ = false;
     bool stopped_ = false;
 };
 
