@@ -8,6 +8,7 @@
 #include "api/codec/duplicates.h"
 #include "api/codec/envelope.h"
 #include "api/codec/json.h"
+#include "api/codec/raw_json.h"
 #include "api/codec/reader.h"
 #include "api/field_errors.h"
 #include "api/status.h"
@@ -151,7 +152,7 @@ base::Task<Converted> yaml_to_json(base::WorkerPool* workers, std::string body,
             Converted out;
             const auto value = api::parse_yaml(body, &out.duplicates, &budget);
             if (!value) return resolve(api::bad_request(value.error().message));
-            out.json = api::json_text(*value);
+            out.json = api::canonical_json(*value);
             resolve(std::move(out));
         });
     };

@@ -74,7 +74,16 @@ base::Result<Configuration> of_parent(const api::ResourceInfo& resource, Configu
     boost::json::object out{{"apiVersion", resource.api_version()},
                             {"kind", std::string(resource.kind)},
                             {"metadata", std::move(metadata)}};
-    if (const auto* spec = said.if_contains("spec")) out.emplace("spec", *spec);
+    const auto* spec = said.if_contains("spec");
+    if (spec != nullptr) out.emplace("spec", *spec);
+    // A CRD says where its objects have their replicas.
+    if (resource.custom != nullptr && spec != nullptr && spec->is_object() &&
+        spec->get_object().contains("replicas")) {
+        const auto parent = api::clone(resource.prototype());
+        TRY_VOID(
+            kinds::rules_of(resource).set_replicas(resource, parent.get(), read.spec().replicas()));
+        out["spec"] = api::to_value(*parent).as_object()["spec"];
+    }
     scale.value = std::move(out);
     return scale;
 }

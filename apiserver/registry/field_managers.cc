@@ -6,6 +6,7 @@
 
 #include "api/codec/bounded.h"
 #include "api/codec/json.h"
+#include "api/codec/raw_json.h"
 #include "api/codec/reader.h"
 #include "api/status.h"
 #include "api/util.h"
@@ -337,7 +338,7 @@ base::Result<std::unique_ptr<api::Message>> apply_configuration(
     std::unique_ptr<api::Message> out(asked.prototype().New());
     api::Budget budget = configuration.budget;
     const auto decoded =
-        api::from_json(api::json_text(applied.object), out.get(), nullptr, nullptr, &budget);
+        api::from_json(api::canonical_json(applied.object), out.get(), nullptr, nullptr, &budget);
     if (!decoded)
         return budget.exceeded() ? budget.error() : api::bad_request(decoded.error().message);
     TRY_VOID(

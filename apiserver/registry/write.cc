@@ -393,6 +393,7 @@ base::Task<void> Registry::Write::draft_update(const Transform* transform) {
     ManagedFields sent = std::move(*m->mutable_managedfields());
     // First the defaults: what a client leaves out is no change.
     kinds::rules_of(resource_).set_update_defaults(resource_, object, old);
+    api::keep_equal_raw_json(old, object);
     own_changed(asked_, context_, subresource, old, std::move(sent), object);
     if (subresource == "scale") drop_scale_times(object);
     request_.name = api::meta_of(old).name();

@@ -144,9 +144,10 @@ void Application::own_what_was_there() {
     if (!exists_ || !managers_.entries().empty()) return;
     Author before = request_.author;
     before.manager = "before-first-apply";
-    if (before.subresource == "scale") before.subresource.clear();
-    const Difference all = compare(request_.empty, request_.live, type_);
-    managers_.of(before, "Update").fields = all.changed().difference(never_owned());
+    FieldSet all = compare(request_.empty, request_.live, type_).changed();
+    // A Scale has only the replicas.
+    if (before.subresource == "scale") all = all.intersection(fields_of(request_.config, type_));
+    managers_.of(before, "Update").fields = all.difference(never_owned());
     *managers_.find(before, "Update")->head.mutable_time() = before.time;
     managers_.drop_empty();
 }

@@ -119,6 +119,23 @@ def raw_fields_keep_their_bytes() -> None:
         equal(data.encode() in api.send("GET", path, {"Accept": "application/vnd.kubernetes.protobuf"}, None)[2], True)
 
 
+def an_equal_raw_field_keeps_its_revision_and_its_owner() -> None:
+    classes, parameters = "/apis/resource.k8s.io/v1/deviceclasses", {"z": "x&y", "a": 1}
+    body = {"apiVersion": "resource.k8s.io/v1", "kind": "DeviceClass"}
+    body["spec"] = {"config": [{"opaque": {"driver": "a.b", "parameters": parameters}}]}
+    for name, method, url, media in (
+        ("applied", "PATCH", classes + "/applied", "apply-patch+yaml"),
+        ("yaml", "POST", classes, "yaml"),
+        *[("json", "POST", classes, "json")] * (not IS_UPSTREAM),  # upstream compares these bytes
+    ):
+        text = "---\n" * (media == "yaml") + json.dumps(body | {"metadata": {"name": name}})
+        equal(api.send(method, url + "?fieldManager=m", {"Content-Type": "application/" + media}, text)[0], 201)
+        before = raw(path := f"{classes}/{name}")
+        equal(go_json(parameters) in before, media != "json", before)
+        equal(api.send("PUT", path, {"Content-Type": "application/json"}, go_json(json.loads(before)))[0], 200)
+        equal(raw(path), before)
+
+
 def every_event_shows_what_a_get_would() -> None:
     def random_schema() -> Json:
         return fields(**{name: dice.choice([TEXT, TEXT | {"default": "d"}]) for name in dice.sample("abcdef", 4)})
@@ -161,6 +178,17 @@ def nobody_owns_what_a_write_could_not_change() -> None:
         before = managers(unowned)
         api.expect(200, "PATCH", unowned + "/scale", {"spec": {"replicas": 5}})
         equal(managers(unowned), before)
+    scale = {"apiVersion": "autoscaling/v1", "kind": "Scale", "spec": {"replicas": 7}}
+    api.expect(200, "PATCH", APPS + "/deployments/d", {"metadata": {"managedFields": [{}]}})
+    url = APPS + "/deployments/d/scale?fieldManager=h"
+    for status, force in (409, "false"), (200, "true"):
+        api.expect(status, "PATCH", f"{url}&force={force}", scale | {"metadata": {"name": "d"}}, **APPLY)
+    equal(managers(APPS + "/deployments/d"), [("h", "scale", ["f:spec"])])
+    path, scale["metadata"] = kind.create("scaled", spec={"n": 1}), {"name": "scaled"}
+    api.expect(409, "PATCH", path + "/scale?fieldManager=h", scale, **APPLY)
+    if not IS_UPSTREAM:  # it returns 500
+        api.expect(200, "PATCH", path + "/scale?fieldManager=h&force=true", scale, **APPLY)
+        equal(api.expect(200, "GET", path)["spec"], {"n": 7})
 
 
 def pod_spec(shape: str, count: int) -> Json:
@@ -203,12 +231,21 @@ def ordinary_objects_that_upstream_can_store_are_accepted() -> None:
 
 def searches_that_upstream_can_afford_are_accepted() -> None:
     numbers = fields(**{f"n{i}": {"type": "integer"} for i in range(45)})
+    objects, texts = [dict.fromkeys(numbers["properties"], i) for i in range(450)], [f"{i:058}" for i in range(450)]
     for name, rule, item, values in (
-        ("objects", "x in self", numbers, [dict.fromkeys(numbers["properties"], i) for i in range(450)]),
-        ("sums", "x in self + ['default']", TEXT | {"maxLength": 63}, [f"{i:058}" for i in range(450)]),
+        ("objects", "oldSelf.all(x, x in self)", numbers, objects),
+        ("subsets", "sets.contains(self, oldSelf)", numbers, objects),
+        ("overlaps", "sets.intersects(self, oldSelf)", numbers, objects),
+        (
+            "prefixes",
+            "self.all(x, self.exists_one(y, y.indexOf(x) == 0))",
+            TEXT | {"maxLength": 150},
+            [f"{i:0150}" for i in range(189)],
+        ),
+        ("sums", "oldSelf.all(x, x in self + ['default'])", TEXT | {"maxLength": 63}, texts),
     ):
-        rules = {"x-kubernetes-validations": [{"rule": f"oldSelf.all(x, {rule})"}]}
-        kind = Kind(name, fields(list={"type": "array", "maxItems": 512, "items": item, **rules}))
+        rules = {"x-kubernetes-validations": [{"rule": rule}]}
+        kind = Kind(name, fields(list={"type": "array", "maxItems": len(values), "items": item, **rules}))
         api.expect(200, "PATCH", kind.create("a", spec={"list": values[:-1]}), {"spec": {"list": values}})
 
 
@@ -227,11 +264,48 @@ def each_version_shows_its_own_fields_at_every_read() -> None:
             equal((read["apiVersion"], read["spec"]), ("a.test/" + version, wanted))
 
 
+def an_object_is_read_in_the_version_that_stored_it() -> None:
+    class Webhook(https_server.Json):
+        def answer(self, _path: str, review: Json) -> Json:
+            request = review["request"]
+            renamed = [
+                one | {"apiVersion": request["desiredAPIVersion"], "spec": {"b": one["spec"].get("a", "")}}
+                for one in request["objects"]
+            ]
+            response = {"uid": request["uid"], "result": {"status": "Success"}, "convertedObjects": renamed}
+            return review | {"response": response}
+
+    port, ca = https_server.serve(Webhook, "hook")
+    hook = {"clientConfig": {"url": f"https://127.0.0.1:{port}", "caBundle": ca}, "conversionReviewVersions": ["v1"]}
+    kind = Kind("retired", fields(a=TEXT))
+    path = kind.create("a", spec={"a": "kept"}).replace("v1", "v2")
+    old = kind.versions(fields(a=TEXT, c=TEXT | {"default": "old"}))[0] | {"storage": False}
+    new = kind.versions(fields(b=TEXT, c=TEXT, d=TEXT | {"default": "new"}))[0] | {"name": "v2"}
+    for conversion, wanted in ({}, {"c": "old"}), ({"strategy": "Webhook", "webhook": hook}, {"b": "kept"}):
+        for served in True, False:
+            spec = {"versions": [old | {"served": served}, new], "conversion": conversion}
+            api.expect(200, "PATCH", kind.crd, {"spec": spec})
+            time.sleep(1 if IS_UPSTREAM else 0)
+            equal(api.expect(200, "GET", path)["spec"], wanted, spec)
+    equal(api.expect(200, "PATCH", path, {"metadata": {"labels": {"a": "b"}}})["spec"], {"b": "kept", "d": "new"})
+
+
+def a_manager_keeps_its_fields_when_its_version_is_not_served() -> None:
+    kind = Kind("owned")
+    path = kind.create("a", spec={"a": 1}).replace("v1", "v2")
+    [version] = kind.versions(ANY)
+    versions = [version | {"served": False, "storage": False}, version | {"name": "v2"}]
+    api.expect(200, "PATCH", kind.crd, {"spec": {"versions": versions}})
+    eventually("v2 is served", lambda: api.answers(path))
+    body = kind.body("a", apiVersion="a.test/v2", spec={"a": 2})
+    api.expect(409, "PATCH", path + "?fieldManager=other", body, **APPLY)
+
+
 def our_limit_on_work_does_not_hold_a_finalizer() -> None:
     kind = Kind("costly")
     path = kind.create("a", {"finalizers": ["a.test/f"]}, spec={"list": [f"{i:x>500}" for i in range(200)]})
     rule = {
-        "x-kubernetes-validations": [{"rule": "self.all(x, size(self + oldSelf) > 0)"}],
+        "x-kubernetes-validations": [{"rule": "self.all(x, size(self + oldSelf) > 0)"}] * 25,
         "x-kubernetes-list-type": "set",
     }
     kind.change(fields(list={"type": "array", "maxItems": 300, "items": TEXT, **rule}))
@@ -346,8 +420,11 @@ def beta_objects_that_were_stored_as_json_keep_their_meaning() -> None:
 SHARED = [
     equal_values_have_equal_bytes_and_make_no_revision,
     raw_fields_keep_their_bytes,
+    an_equal_raw_field_keeps_its_revision_and_its_owner,
     every_event_shows_what_a_get_would,
     each_version_shows_its_own_fields_at_every_read,
+    an_object_is_read_in_the_version_that_stored_it,
+    a_manager_keeps_its_fields_when_its_version_is_not_served,
     searches_that_upstream_can_afford_are_accepted,
     nobody_owns_what_a_write_could_not_change,
     beta_objects_that_were_stored_as_json_keep_their_meaning,
