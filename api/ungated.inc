@@ -3,6 +3,7 @@ inline constexpr ReleaseFact kUngatedChanges[] = {
 {"BindingValidation", {37, 37}},
 {"CELGlobalMatchesCost", {37, 37}},
 {"CELListsExtension", {35, 37}},
+{"CRDMetadataExamples", {36, 37}},
 {"CRDNameFormats", {35, 37}},
 {"CRDNumericFormats", {36, 37}},
 {"CRDSetWarning", {37, 37}},

@@ -6,6 +6,7 @@
 
 #include "api/field_errors.h"
 #include "api/proto/apiextensions_v1.pb.h"
+#include "api/ungated.h"
 #include "schema/structural/definition_checks.h"
 #include "schema/structural/node.h"
 
@@ -146,6 +147,10 @@ void Checker::metadata(const Props& s, bool checked, Level level, const std::str
     if (name_only) rest.clear_properties();
     rest.clear_type();
     rest.clear_default_();
+    if (!has_change("CRDMetadataExamples")) {
+        rest.clear_example();
+        rest.clear_externaldocs();
+    }
     if (rest.ByteSizeLong() != 0)
         forbidden(path,
                   "must not specify anything other than name and generateName, but metadata is "

@@ -99,8 +99,8 @@ def each_feature_appears_in_its_release():
             equal(seen, [since <= minor] * len(seen), f"the features of 1.{since} in 1.{minor}")
 
 
-def crd(spec: dict, plural: str = "peers") -> dict:
-    schema = {"openAPIV3Schema": {"type": "object", "properties": {"spec": spec}}}
+def crd(spec: dict, plural: str = "peers", field: str = "spec") -> dict:
+    schema = {"openAPIV3Schema": {"type": "object", "properties": {field: spec}}}
     versions = [{"name": "v1", "served": True, "storage": True, "schema": schema}]
     return {
         "group": "a.test",
@@ -129,6 +129,10 @@ def ungated_changes_begin_in_their_release() -> None:
     names = crd({"type": "string", "format": "k8s-short-name"}, "names")
     api.expect(201, "POST", CRDS, {"metadata": {"name": "names.a.test"}, "spec": names})
     template = {"metadata": {"name": "a"}, "template": {"spec": pod(volumes=[{"name": "v", "image": {}}])}}
+    example = {
+        "metadata": {"name": "examples.a.test"},
+        "spec": crd({"type": "object", "example": {}}, "examples", "metadata"),
+    }
     for minor in range(34, 38):
         api.configure(f"--emulated-version=1.{minor}")
         eventually("the CRDs are served", lambda: all(api.answers("/apis/a.test/v1/" + n) for n in ("peers", "names")))
@@ -139,6 +143,7 @@ def ungated_changes_begin_in_their_release() -> None:
             (35, '"Lt"' in tries(NS + "/pods", tolerant)["body"]["message"]),
             (35, tries("/apis/a.test/v1/names", PEER | {"kind": "Names", "spec": "A_"})["status"] != 201),
             (37, "image.reference" in str(tries(NS + "/podtemplates", template))),
+            (36, tries(CRDS, example)["status"] != 201),
             (36, tries("/apis/a.test/v1/peers", PEER)["status"] != 201),
             (37, tries(CRDS, ruled("matches(url(self).getEscapedPath(), '^/v1$')"))["status"] != 201),
             (37, tries(f"{jobs}/{job}", {"spec": {"completions": 11, "parallelism": 11}}, "PATCH")["status"] != 200),
@@ -258,8 +263,10 @@ def only_coxctl_upgrade_changes_the_version_of_a_cluster():
     old_node = {"apiVersion": "v1", "kind": "Node", "status": {"nodeInfo": {"kubeletVersion": "v1.32.9"}}}
     for one in old_node, {"apiVersion": "apps/v1", "kind": "Deployment", "spec": workload(**OCTAL)}:
         node.kubectl("create", "--validate=false", "-f-", stdin=json.dumps(one | {"metadata": {"name": "old"}}))
+    peers = crd({"type": "integer"})
+    peers["versions"].append(crd(AS_NUMBER)["versions"][0] | {"name": "v1beta1", "storage": False})
     node.kubectl(
-        "create", "--raw", CRDS, "-f-", stdin=json.dumps({"metadata": {"name": "peers.a.test"}, "spec": crd(AS_NUMBER)})
+        "create", "--raw", CRDS, "-f-", stdin=json.dumps({"metadata": {"name": "peers.a.test"}, "spec": peers})
     )
     eventually(
         "the CRD is served",

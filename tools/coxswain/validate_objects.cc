@@ -65,7 +65,8 @@ base::Task<std::string> validate_all(std::shared_ptr<api::Client> client) {
         CO_TRY(const auto lines, co_await validate_resource(client.get(), &resource, &custom));
         out += lines;
     }
-    for (const api::ResourceInfo* resource : custom.preferred()) {
+    // A write is validated by the version that the client uses.
+    for (const api::ResourceInfo* resource : custom.all()) {
         const auto lines = co_await validate_resource(client.get(), resource, &custom);
         // A conversion webhook may be down. As a line, that is a problem that --force overrides.
         out += lines ? *lines

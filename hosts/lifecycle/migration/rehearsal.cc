@@ -173,7 +173,9 @@ class Rehearsal {
             const std::string type = line.substr(0, line.find(' '));
             if (type == "CustomResourceDefinition" ||
                 (type.find('.') != type.npos && types.insert(type).second))
-                warnings_.push_back("Coxswain would not create " + line);
+                warnings_.push_back(line.starts_with(type + " cannot be checked")
+                                        ? line
+                                        : "Coxswain would not create " + line);
         }
     }
 
