@@ -50,15 +50,6 @@ std::map<std::string, std::string> reasons_of(const json::value* value) {
     return out;
 }
 
-base::Result<json::value> read(std::string_view text) {
-    // An extender without a node cache returns whole Nodes.
-    const api::Budget budget({.elements = 8'000'000, .bytes = std::size_t{512} << 20});
-    TRY(auto out, api::parse_json(text, budget));
-    if (const auto error = text_of(member_of(out, "Error")); !error.empty())
-        return base::internal_error(error);
-    return out;
-}
-
 json::value victims_of(const Victims& victims, bool names_only) {
     json::array pods;
     for (const auto& pod : victims.pods) {
@@ -116,8 +107,17 @@ std::string ask_to_preempt(const api::core::Pod& pod, const std::vector<Victims>
     return api::json_text(out);
 }
 
-base::Result<FilterAnswer> read_filter_answer(std::string_view text) {
-    TRY(const auto answer, read(text));
+base::Result<json::value> parse_response(std::string_view text, std::size_t request_bytes) {
+    // An extender without a node cache returns the Nodes of the request.
+    api::Budget budget;
+    budget.extend({.elements = request_bytes / 4, .bytes = 8 * request_bytes});
+    TRY(auto out, api::parse_json(text, budget));
+    if (const auto error = text_of(member_of(out, "Error")); !error.empty())
+        return base::internal_error(error);
+    return out;
+}
+
+FilterAnswer read_filter_answer(const json::value& answer) {
     FilterAnswer out;
     for (const auto& name : list_of(member_of(answer, "NodeNames")))
         out.nodes.push_back(text_of(&name));
@@ -130,22 +130,14 @@ base::Result<FilterAnswer> read_filter_answer(std::string_view text) {
     return out;
 }
 
-base::Result<std::map<std::string, std::int64_t>> read_scores(std::string_view text) {
-    TRY(const auto answer, read(text));
+std::map<std::string, std::int64_t> read_scores(const json::value& answer) {
     std::map<std::string, std::int64_t> out;
     for (const auto& one : list_of(&answer))
         out[text_of(member_of(one, "Host"))] += number_of(member_of(one, "Score"));
     return out;
 }
 
-base::Status read_bind_answer(std::string_view text) {
-    const auto answer = read(text);
-    if (!answer) return answer.error();
-    return {};
-}
-
-base::Result<std::vector<Victims>> read_victims(std::string_view text, const Cluster& cluster) {
-    TRY(const auto answer, read(text));
+base::Result<std::vector<Victims>> read_victims(const json::value& answer, const Cluster& cluster) {
     std::vector<Victims> out;
     const auto* all = member_of(answer, "NodeNameToMetaVictims");
     if (all == nullptr || !all->is_object()) return out;

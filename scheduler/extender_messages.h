@@ -2,6 +2,7 @@
 // What the scheduler and its extenders tell each other, in JSON as Go writes it: the names of
 // fields are those of the types, and case does not matter in answers. Pure.
 
+#include <boost/json/value.hpp>
 #include <map>
 #include <string>
 #include <string_view>
@@ -25,11 +26,12 @@ struct FilterAnswer {
     std::map<std::string, std::string> refused;   // and why
     std::map<std::string, std::string> hopeless;  // though other pods went
 };
-// Each of these fails when the extender says so, or answers what cannot be read.
-base::Result<FilterAnswer> read_filter_answer(std::string_view text);
-base::Result<std::map<std::string, std::int64_t>> read_scores(std::string_view text);
-base::Status read_bind_answer(std::string_view text);
+// Fails if the response reports an error, is malformed, or is far larger than its request.
+base::Result<boost::json::value> parse_response(std::string_view text, std::size_t request_bytes);
+FilterAnswer read_filter_answer(const boost::json::value& answer);
+std::map<std::string, std::int64_t> read_scores(const boost::json::value& answer);
 // The pods are looked up on their nodes.
-base::Result<std::vector<Victims>> read_victims(std::string_view text, const Cluster& cluster);
+base::Result<std::vector<Victims>> read_victims(const boost::json::value& answer,
+                                                const Cluster& cluster);
 
 }  // namespace scheduler

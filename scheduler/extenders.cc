@@ -34,7 +34,8 @@ class Extender final : public Plugin {
 
     std::string_view name() const override { return options.url; }
 
-    base::Task<std::string> ask(std::string verb, std::string question) {
+    base::Task<boost::json::value> ask(std::string verb, std::string question) {
+        const std::size_t request_bytes = question.size();
         net::Request request;
         request.method = "POST";
         request.target = options.path + "/" + verb;
@@ -45,7 +46,7 @@ class Extender final : public Plugin {
         if (answer->status != 200)
             co_return base::unavailable(fmt::format("failed {} with extender at URL {}/{}, code {}",
                                                     verb, options.url, verb, answer->status));
-        co_return std::string(answer->text());
+        co_return parse_response(answer->text(), request_bytes);
     }
     void close() { client_.close(); }
 
@@ -137,10 +138,9 @@ base::Task<void> Extenders::filter(PodInfoPtr pod, Kept* kept) {
         if (kept->feasible.empty()) break;
         std::string question =
             ask_of_nodes(*pod->pod, kept->feasible, extender->options.knows_nodes);
-        const auto text = co_await extender->ask(extender->options.filter, std::move(question));
-        const auto answer =
-            text ? read_filter_answer(*text) : base::Result<FilterAnswer>(text.error());
-        const auto applied = answer ? apply(*extender, *answer, kept) : answer.error();
+        const auto answer = co_await extender->ask(extender->options.filter, std::move(question));
+        const auto applied =
+            answer ? apply(*extender, read_filter_answer(*answer), kept) : answer.error();
         if (!applied) CO_TRY_VOID(extender->judge(applied.error()));
     }
     co_return base::Status();
@@ -152,10 +152,9 @@ base::Awaitable<ScoreByNode> Extenders::prioritize(PodInfoPtr pod, std::vector<N
     const auto ask = [](Extender* extender, PodInfoPtr of, std::vector<NodePtr> among,
                         ScoreByNode* sum) -> base::Task<void> {
         std::string question = ask_of_nodes(*of->pod, among, extender->options.knows_nodes);
-        CO_TRY(const auto text,
+        CO_TRY(const auto answer,
                co_await extender->ask(extender->options.prioritize, std::move(question)));
-        CO_TRY(const auto scores, read_scores(text));
-        for (const auto& [node, score] : scores)
+        for (const auto& [node, score] : read_scores(answer))
             (*sum)[node] += score * extender->options.weight * (kMaxScore / kMaxExtenderScore);
         co_return base::Status();
     };
@@ -177,9 +176,9 @@ base::Task<void> Extenders::preempt(PodInfoPtr pod, const Cluster* cluster,
     for (auto* extender : for_pod(*pod, &ExtenderOptions::preempt)) {
         if (candidates.empty()) break;
         std::string question = ask_to_preempt(*pod->pod, candidates, extender->options.knows_nodes);
-        const auto text = co_await extender->ask(extender->options.preempt, std::move(question));
+        const auto body = co_await extender->ask(extender->options.preempt, std::move(question));
         auto answer =
-            text ? read_victims(*text, *cluster) : base::Result<std::vector<Victims>>(text.error());
+            body ? read_victims(*body, *cluster) : base::Result<std::vector<Victims>>(body.error());
         if (answer)
             candidates = std::move(*answer);
         else
@@ -214,8 +213,7 @@ base::Task<Outcome> Extenders::schedule(Framework* framework, PodInfoPtr pod,
 base::Task<bool> Extenders::bind(PodInfoPtr pod, std::string node) {
     for (auto* extender : for_pod(*pod, &ExtenderOptions::bind)) {
         std::string question = ask_to_bind(*pod->pod, node);
-        const auto text = co_await extender->ask(extender->options.bind, std::move(question));
-        const auto bound = text ? read_bind_answer(*text) : base::Status(text.error());
+        const auto bound = co_await extender->ask(extender->options.bind, std::move(question));
         if (bound) co_return true;
         CO_TRY_VOID(extender->judge(bound.error()));
     }

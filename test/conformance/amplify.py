@@ -21,7 +21,7 @@ def main() -> int:
     parser.add_argument("--minutes", type=float, help="Instead, run random pairs of objects for this much CPU time.")
     parser.add_argument("--seed", type=int, default=1, help="Of the first random pair.")
     options = parser.parse_args()
-    plane, ran, failed = Plane("--set=node-grace-seconds: 86400"), 0, 0
+    plane, ran, failed = Plane("--set=node-grace-seconds: 86400", *responses.flags()), 0, 0
     trials: Iterable[tuple[str, Trial]]
     if options.minutes is None:
         trials = itertools.chain(headers.trials(plane), responses.trials(plane), objects.trials(plane))

@@ -17,7 +17,7 @@ INDEX = "indexing Pod a/poison"
 os.environ["COXSWAIN_FAILPOINT"] = "abort:" + INDEX
 policy, audit = pathlib.Path(scratch(), "policy.yaml"), pathlib.Path(scratch(), "audit.log")
 policy.write_text("apiVersion: audit.k8s.io/v1\nkind: Policy\nrules: [{level: Metadata, verbs: [get, patch]}]\n")
-plane = Plane(f"--set=audit-policy-file: {policy}", f"--set=audit-log-path: {audit}")
+plane = Plane(f"--set=audit-policy-file: {policy}", f"--set=audit-log-path: {audit}", *responses.flags())
 api = plane.api
 A, B = plane.add_namespace("a"), plane.add_namespace("b")
 POD = {"containers": [{"name": "c", "image": "i"}]}
@@ -69,6 +69,7 @@ def responses_and_derived_objects_take_little_memory() -> None:
         ("responses /admit warnings emptied", 1),
         ("responses /admit causes emptied", 1),
         ("responses /convert list", 1),
+        ("responses /filter NodeNames emptied", 1),
         ("objects statefulset labels volumeClaimTemplates", 0.2),
     ):
         equal(plane.faults(trials[name], share, is_timed=False), [], name)

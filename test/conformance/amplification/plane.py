@@ -30,6 +30,8 @@ class Cost:
 
 class Plane:
     def __init__(self, *flags: str) -> None:
+        # Pages that jemalloc keeps from one trial would hide the growth of the next.
+        os.environ["MALLOC_CONF"] = "dirty_decay_ms:0"
         self.cluster = Cluster("--members=1", "--hollow-nodes=0", *flags)
         self.api = api_of(self.cluster)
         server = pathlib.Path("/proc", str(self.cluster.status()["members"][0]["pid"]))

@@ -1,11 +1,13 @@
-"""Trials of what webhooks and an aggregated API server return. One mock on loopback plays all of them."""
+"""Trials of what webhooks, an extender and an aggregated API server return. One mock on loopback plays them all."""
 
 import functools
 import json
+import uuid
 from collections.abc import Iterator, Sequence
 from typing import Any
 
 import https_server
+from configured_api import config, kubeconfig, write
 from harness import eventually
 
 from amplification.growth import Map, choices, grown
@@ -14,6 +16,7 @@ from amplification.plane import Plane, Trial
 GROUP, CUSTOM = "/apis/mock.test/v1", "/apis/a.test/v2/things"
 # The namespace controller lists it.
 LISTED = GROUP + "/namespaces/listed/things"
+SEAT = "mock.test/seat"  # the extender's resource
 # For one field, and for each of two.
 BYTES, ELEMENTS = 12_000_000, 4000
 OPERATION = {
@@ -52,6 +55,22 @@ DOCUMENTS: dict[str, dict[str, Any]] = {
         "kind": "ConversionReview",
         "response": {"uid": "UID", "result": {"status": "Success"}, "convertedObjects": [THING]},
     },
+    "/token": {
+        "apiVersion": "authentication.k8s.io/v1beta1",
+        "kind": "TokenReview",
+        "status": {
+            "authenticated": True,
+            "audiences": ["a~"],
+            "user": {"username": "text", "groups": ["g~"], "extra": Map({"e~": ["v"]})},
+        },
+    },
+    "/access": {
+        "apiVersion": "authorization.k8s.io/v1beta1",
+        "kind": "SubjectAccessReview",
+        "spec": {"groups": ["g~"]},
+        "status": {"allowed": False, "reason": "text", "evaluationError": "text"},
+    },
+    "/filter": {"NodeNames": ["n~"], "Nodes": {"items": [{"metadata": {}}]}, "FailedNodes": Map({"n~": "full"})},
 }
 # The mock takes each out when it has been requested.
 pending: dict[str, str] = {}
@@ -74,12 +93,33 @@ class Mock(https_server.Json):
         self.wfile.write(text.encode())
 
     def do_POST(self) -> None:
-        self.do_GET(json.loads(self.rfile.read(int(self.headers["content-length"])))["request"])
+        self.do_GET(json.loads(self.rfile.read(int(self.headers["content-length"]))).get("request"))
+
+
+@functools.cache
+def mock() -> tuple[int, str]:
+    """Its port and CA bundle."""
+    return https_server.serve(Mock, "mock")
+
+
+def flags() -> list[str]:
+    """The Plane of trials() needs them."""
+    port, ca = mock()
+    url = f"https://127.0.0.1:{port}"
+    extender = {"urlPrefix": url, "filterVerb": "filter", "enableHTTPS": True, "tlsConfig": {"caData": ca}}
+    extender["managedResources"] = [{"name": SEAT, "ignoredByScheduler": True}]
+    scheduler = config("KubeSchedulerConfiguration", "kubescheduler.config.k8s.io/v1", extenders=[extender])
+    return [
+        "--set=authentication-token-webhook-config-file: " + kubeconfig("token", url + "/token", ca),
+        "--set=authorization-webhook-config-file: " + kubeconfig("access", url + "/access", ca),
+        "--set=authorization-mode: Node,RBAC,Webhook",
+        "--set=scheduler-config: " + write("scheduler", scheduler),
+    ]
 
 
 def register(plane: Plane) -> int:
     """Returns the mock's port."""
-    port, ca = https_server.serve(Mock, "mock")
+    port, ca = mock()
     plane.create(
         "/api/v1/namespaces/default/services", "mock", spec={"type": "ExternalName", "externalName": "127.0.0.1"}
     )
@@ -111,6 +151,20 @@ def respond(plane: Plane, port: int, path: str, chosen: Sequence[str], emptied: 
     elif path == "/convert":
         made = plane.create(CUSTOM.replace("v2", "v1"), "a", apiVersion="a.test/v1", kind="Thing")
         plane.api.send("GET", CUSTOM, {}, None)
+    elif path == "/token":
+        # A new one each time, because the responses are cached.
+        spec = {"token": str(uuid.uuid4()), "audiences": ["a1"]}
+        plane.post("/apis/authentication.k8s.io/v1/tokenreviews", {"spec": spec})
+    elif path == "/access":
+        plane.api.send("GET", "/api/v1/pods", {"Impersonate-User": str(uuid.uuid4())}, None)
+    elif path == "/filter":
+        plane.add_node("seats")
+        container = {"name": "c", "image": "i", "resources": {"limits": {SEAT: "1"}}}
+        spec = {"containers": [container], "tolerations": [{"operator": "Exists"}]}
+        made = plane.create("/api/v1/namespaces/default/pods", "seated", spec=spec)
+        eventually("the extender is called", lambda: not pending, 120)
+        plane.settle()
+        plane.api.expect(200, "DELETE", "/api/v1/nodes/seats")
     else:
         spec = {"group": "mock.test", "version": "v1", "groupPriorityMinimum": 1, "versionPriority": 1}
         spec |= {"insecureSkipTLSVerify": True, "service": {"namespace": "default", "name": "mock", "port": port}}
