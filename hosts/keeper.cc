@@ -128,7 +128,9 @@ base::Task<void> Keeper::wait_for_change(base::Millis pause) {
 }
 
 base::Task<Keyring> Keeper::follow() {
-    CO_TRY(const std::string saved_key, options_.files.cluster_key());
+    const auto in_file = options_.files.cluster_key();
+    if (!in_file && cluster_key_.empty()) co_return in_file.error();
+    const std::string saved_key = cluster_key_ = in_file.value_or(cluster_key_);
     CO_TRY(std::string own, options_.files.keyring());
     std::string cluster_key = options_.files.key_for(own, saved_key);
     const auto local = open_keyring(own, cluster_key);

@@ -50,6 +50,7 @@ class Keeper {
     KeeperOptions options_;
     std::int64_t started_at_serial_;
     std::int64_t seen_revision_ = 0;  // of the keyring that follow() has last read
+    std::string cluster_key_;         // as last read: revocations must outlive its file
     base::Timer meanwhile_;
     base::TaskGroup tasks_;
 };

@@ -107,7 +107,7 @@ base::Result<bool> Daemon::stop(int signal) const {
             return base::unavailable(name_ + " did not stop (pid " + std::to_string(process) + ")");
         std::this_thread::sleep_for(base::Millis(10));
     }
-    std::filesystem::remove(pid_file());
+    ::unlink(pid_file().c_str());  // pid() ignores a stale one
     return true;
 }
 

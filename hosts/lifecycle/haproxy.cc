@@ -162,7 +162,7 @@ vrrp_script haproxy {{
     rise 1
 }}
 vrrp_script backends {{
-    script "/bin/bash -c 'exec 3<>/dev/tcp/127.0.0.1/{port} && echo GET / HTTP/1.0 >&3 && echo >&3 && read -t 1 -u 3 v s r && test $s = 200'"
+    script "/bin/bash -c 'exec 3<>/dev/tcp/127.0.0.1/{port} && echo GET / HTTP/1.0 >&3 && echo >&3 && read -t 1 -u 3 v s r{heartbeat}; test x$s = x200'"
     interval 1
     timeout 3
     fall 3
@@ -386,7 +386,8 @@ std::string keepalived_config(const KeepalivedOptions& options) {
                                    : fmt::format("    notify_master \"{}\"\n", options.on_arrival);
     return fmt::format(kKeepalived, arg("port", kAlivePort), arg("interface", options.interface),
                        arg("priority", options.priority), arg("address", options.address),
-                       arg("router_id", options.router_id), arg("on_arrival", notify));
+                       arg("router_id", options.router_id), arg("on_arrival", notify),
+                       arg("heartbeat", options.heartbeat.empty() ? "" : " && true >" + options.heartbeat));
 }
 
 base::Result<std::chrono::milliseconds> parse_patience(const char* flag,

@@ -74,6 +74,7 @@ struct KeepalivedOptions {
     int priority = 100;
     int router_id = 64;      // VRRP's; unique on the network segment
     std::string on_arrival;  // a command line: the address has come to this host
+    std::string heartbeat;   // a file to create at each response of HAProxy; one shell word
 };
 
 // All of keepalived.conf.

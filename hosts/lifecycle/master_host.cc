@@ -20,6 +20,7 @@
 #include "hosts/lifecycle/config_lines.h"
 #include "hosts/lifecycle/http_call.h"
 #include "hosts/lifecycle/own_address.h"
+#include "hosts/lifecycle/progress.h"
 #include "hosts/lifecycle/remove_tree.h"
 #include "hosts/lifecycle/settings.h"
 #include "hosts/lifecycle/spec/convergence.h"
@@ -567,6 +568,15 @@ base::Status MasterHost::wait_ready(base::Millis timeout) const {
                 ready ? std::string(ready->text()) : ready.error().message, last_words()));
         std::this_thread::sleep_for(base::Millis(50));
     }
+}
+
+base::Result<MasterHost> MasterHost::open_for_removal(const std::string& directory) {
+    auto host = open(directory);
+    if (host || ::access((directory + "/keyring").c_str(), F_OK) != 0) return host;
+    TRY(const std::string path, absolute_path(directory, "--dir"));
+    const std::string state = path == kHostDirectory ? kState : path + "/state";
+    say("{}/config.yaml is missing or invalid; looking for the data in {}", path, state);
+    return MasterHost({.directory = path, .state = state, .name = short_host_name()});
 }
 
 base::Status MasterHost::remove() const {

@@ -186,12 +186,12 @@ base::Status restore_data(const MasterHost& host, const std::string& snapshot) {
 base::Status recover(const RecoveryOptions& flags) {
     TRY(MasterHost host, MasterHost::open(flags.host.directory));
     const std::set<std::string> remembered = remembered_members(host);
-    if (!flags.force) TRY_VOID(check_quorum_is_lost(host, remembered));
-    if (!flags.force && majority_runs(gather_facts(host, {kQuorumTimeout, true})))
-        return base::Error(
-            base::Code::kFailedPrecondition,
-            "most members are running, so a recovery could split the cluster. Follow "
-            "coxctl doctor, or permanently stop the others, or add --force");
+    if (!flags.force) {
+        TRY_VOID(check_quorum_is_lost(host, remembered));
+        const Facts facts = gather_facts(host, {kQuorumTimeout, true});
+        if (const std::string hazard = recovery_hazard(facts, host.name()); !hazard.empty())
+            return base::Error(base::Code::kFailedPrecondition, hazard + ", or add --force");
+    }
     if (flags.dry_run) {
         fmt::print(
             "stop the control plane on this host, and save its data in {}\ncreate a cluster from "

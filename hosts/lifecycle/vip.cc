@@ -34,6 +34,7 @@ volatile std::sig_atomic_t g_vip_stops = 0;
 // HAProxy's health endpoint returns the digest of the configuration that it runs.
 constexpr const char* kDigestUrl = "http://127.0.0.1:6444/digest";
 constexpr const char* kDigestCondition = " if { path /digest }\n";
+constexpr const char* kHeartbeat = "/run/coxswain-vip.heartbeat";
 
 // 4 or 16 bytes, or none.
 std::string ip_bytes(const sockaddr* address) {
@@ -101,6 +102,7 @@ base::Result<VipSetup> vip_setup(const Spec& settings) {
     out.vrrp.on_arrival =
         shell_word(fs::path(server_program()).replace_filename("coxctl").string()) +
         " wake-clients";
+    out.vrrp.heartbeat = kHeartbeat;
     TRY(out.haproxy, system_program("haproxy"));
     TRY(out.keepalived, system_program("keepalived"));
     return out;
@@ -134,6 +136,13 @@ class BalancerProcess {
 
     void reload() const {
         if (const int pid = daemon().pid(); pid != 0) ::kill(pid, reload_signal_);
+    }
+    // With its workers. keep_running() then starts it again.
+    void kill() const {
+        if (const int pid = daemon().pid(); pid != 0) ::kill(-pid, SIGKILL);
+    }
+    base::Error hang_error() const {
+        return base::unavailable(name_ + " does not respond; see " + daemon().log());
     }
     base::Result<bool> stop() const { return daemon().stop(SIGTERM); }
 
@@ -194,6 +203,7 @@ class VipService {
             {setup.keepalived, "--dont-fork", "--log-console", "--no-syslog", "--vrrp", "--pid",
              "/run/coxswain-keepalived.pid", "--vrrp_pid", "/run/coxswain-vrrp.pid"},
             keepalived_config(setup.vrrp)));
+        TRY_VOID(end_hung_process());
         return confirm_loaded(*config);
     }
 
@@ -205,6 +215,18 @@ class VipService {
     }
 
   private:
+    // keepalived checks HAProxy every second, so a heartbeat proves that both work. Counting calls
+    // instead of time keeps a paused host from looking like a hang.
+    base::Status end_hung_process() {
+        constexpr int kReportAfter = 5, kKillAfter = 15;
+        silent_calls_ = ::unlink(kHeartbeat) == 0 ? 0 : silent_calls_ + 1;
+        if (silent_calls_ < kReportAfter) return {};
+        const BalancerProcess& hung =
+            http_call(kDigestUrl, std::nullopt, base::Millis(500)) ? keepalived_ : haproxy_;
+        if (silent_calls_ % kKillAfter == 0) hung.kill();
+        return hung.hang_error();
+    }
+
     // HAProxy loses a signal that arrives while it starts or reloads.
     base::Status confirm_loaded(const std::string& config) {
         if (config == loaded_ || config.find(kDigestCondition) == config.npos) return {};
@@ -224,6 +246,7 @@ class VipService {
 
     std::string loaded_;
     int misses_ = 0;
+    int silent_calls_ = 0;
     BalancerProcess haproxy_;
     BalancerProcess keepalived_;
 };
@@ -287,7 +310,7 @@ std::string vip_problem(const MasterHost& host) {
     std::error_code ec;
     const auto updated = fs::last_write_time(status, ec);
     if (ec || updated < fs::file_time_type::clock::now() - std::chrono::seconds(10))
-        return "coxctl vip is not running";
+        return kVipStopped;
     return base::read_file(status).value_or("cannot read " + status);
 }
 

@@ -12,6 +12,7 @@ namespace tools {
 
 inline constexpr const char* kVipOffLink =
     "it must be an unused address in one of this host's subnets";
+inline constexpr const char* kVipStopped = "coxctl vip is not running";
 
 // Whether this host could serve the VIP of the config.yaml `settings`, if that sets one: it is in
 // the VIP's subnet, and has the two programs. Any thread.

@@ -88,5 +88,25 @@ TEST(Doctor, RecoveryIsNoCureWhileEnoughHostsExist) {
     }
 }
 
+TEST(Doctor, RecoveryStartsFromTheMostRecentSurvivor) {
+    Facts facts = healthy_facts();
+    facts.members.push_back({"d"});
+    facts.members[2] = {"c"};
+    facts.members[1].status->applied = 7;
+    EXPECT_EQ(recovery_hazard(facts, "a"), "");
+    EXPECT_TRUE(recovery_hazard(facts, "b").starts_with("a has more recent data"));
+    EXPECT_TRUE(recovery_hazard(facts, "c").starts_with("most members are running"));
+}
+
+TEST(Doctor, ARestartCuresDeletedDataOnlyIfTheOthersHaveAQuorum) {
+    Facts facts = healthy_facts();
+    facts.members[0].report->disk.lacks_data = true;
+    EXPECT_TRUE(diagnose(facts).findings.at(0).cure.starts_with("Run coxctl restart"));
+    EXPECT_EQ(stop_hazard(member_states(facts), "a"), "");
+    facts.members[1].node.is_learner = true;
+    EXPECT_TRUE(diagnose(facts).findings.at(0).cure.starts_with("Do not stop it"));
+    EXPECT_NE(stop_hazard(member_states(facts), "a"), "");
+}
+
 }  // namespace
 }  // namespace tools

@@ -215,6 +215,9 @@ TEST(Rollout, OnlyRemovalsFromStagedAndFixedSettingsAreHazards) {
     EXPECT_EQ(hazards("", "authorization-mode: RBAC"), 1U);
     EXPECT_EQ(hazards("", "authorization-mode: Node,RBAC,Webhook"), 0U);
     EXPECT_EQ(hazards("oidc-issuer-url: a", "oidc-issuer-url: b"), 1U);
+    EXPECT_EQ(hazards("", "oidc-issuer-url: a\noidc-username-claim: email"), 0U);
+    EXPECT_EQ(hazards("oidc-issuer-url: a", "oidc-issuer-url: a\noidc-username-claim: email"), 1U);
+    EXPECT_EQ(hazards("token-auth-file: a", ""), 1U);
     EXPECT_EQ(hazards("service-account-issuer: a", "service-account-issuer: [b, a]"), 0U);
     EXPECT_EQ(hazards("", "service-cluster-ip-range: 10.96.0.0/12,fd00::/112"), 0U);
     EXPECT_EQ(hazards("", "service-cluster-ip-range: fd00::/112,10.96.0.0/12"), 1U);

@@ -339,7 +339,8 @@ base::Status leave_store(const MasterHost& host, bool only_checks) {
 
 base::Status leave() {
     if (is_only_worker()) return on_worker("remove", leave_worker);
-    TRY(const MasterHost host, MasterHost::open(flags.host.directory));
+    TRY(const MasterHost host, flags.force ? MasterHost::open_for_removal(flags.host.directory)
+                                           : MasterHost::open(flags.host.directory));
     base::Result<std::unique_ptr<ClusterLock>> lock = nullptr;
     if (!flags.force) {
         const auto members = print_checkup(flags.host.directory, "before this node leaves");

@@ -9,6 +9,7 @@
 #include "base/blocking.h"
 #include "base/bytes.h"
 #include "base/file.h"
+#include "base/guarded.h"
 #include "base/log.h"
 #include "base/metrics.h"
 #include "base/sync.h"
@@ -288,6 +289,7 @@ struct StoreRole::Impl {
 
     void start_agent() {
         auto made = NodeAgent::start(loop, {config.host_dir, snapshot_dir(), times,
+                                            [this] { return *snapshot_error.lock(); },
                                             [this] { return uploader ? uploader->error() : ""; },
                                             kvstore::make_local_client(loop, loop, *node)});
         if (made)
@@ -365,7 +367,10 @@ struct StoreRole::Impl {
             },
             [this, saved] {
                 note_snapshot(**saved);
+                *snapshot_error.lock() = **saved ? "" : (*saved)->error().message;
                 next_snapshot = times(Clock::now());
+                if (!**saved && next_snapshot)
+                    next_snapshot = std::min(*next_snapshot, Clock::now() + std::chrono::minutes(5));
             });
     }
 
@@ -439,6 +444,7 @@ struct StoreRole::Impl {
     std::optional<kvstore::MembershipWatch> membership;
     std::optional<SelfRepair> repair;
     std::optional<base::Timer> snapshots;
+    base::Guarded<std::string> snapshot_error;
     std::unique_ptr<SnapshotUploader> uploader;
     std::unique_ptr<NodeAgent> agent;
     std::stop_source stopping;

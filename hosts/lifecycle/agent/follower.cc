@@ -52,7 +52,9 @@ base::Result<std::unique_ptr<SpecFollower>> SpecFollower::open(MasterHost host,
 
 bool SpecFollower::follow(const std::string& sealed, bool is_locked) {
     if (base::g_is_exiting || std::chrono::steady_clock::now() < next_attempt_) return false;
-    const auto key = host_.files().cluster_key();
+    auto key = host_.files().cluster_key();
+    if (key) cluster_key_ = *key;
+    if (!cluster_key_.empty()) key = cluster_key_;
     const auto keyring =
         key ? hosts::open_keyring(sealed, host_.files().key_for(sealed, *key)) : key.error();
     // There is nothing to follow. The Keeper stores a missing keyring, and reports a foreign one.

@@ -49,6 +49,7 @@ class SpecFollower {
     NodePaths paths_;
     AppliedSpec applied_;
     std::string problem_;
+    std::string cluster_key_;  // as last read, in case its file is lost
     base::SteadyTime next_attempt_;
     std::atomic<bool> may_serve_ = false;
     std::atomic<bool> has_started_ = false;

@@ -131,12 +131,16 @@ DiskReport disk_report(const std::string& path) {
             .free = double(space.free),
             .total = double(space.total),
             .lacks_inodes = counts_inodes && info.f_favail < kMinFreeInodes,
-            .lacks_data = ::access((path + "/log").c_str(), F_OK) != 0 && errno == ENOENT};
+            .lacks_data = ::access((path + "/log").c_str(), F_OK) != 0 && errno == ENOENT,
+            .is_read_only = (info.f_flag & ST_RDONLY) != 0};
 }
 
 BackupReport backup_report(const RunningNode& node) {
     using hosts::Clock;
-    BackupReport out{.upload_error = node.options.upload_error()};
+    const auto upload_error = node.options.upload_error();
+    BackupReport out{.save_error = node.options.save_error(),
+                     .upload_error = upload_error.value_or(""),
+                     .is_bucket_unchecked = !upload_error};
     auto last = static_cast<std::time_t>(base::process_start_time());
     const auto files =
         kvstore::SnapshotSeries({node.options.snapshot_dir, node.host.name()}).files();

@@ -16,8 +16,9 @@ struct DiskReport {
     double total = 0;
     bool lacks_inodes = false;
     bool lacks_data = false;  // it was deleted while the member runs
+    bool is_read_only = false;
 };
-BOOST_DESCRIBE_STRUCT(DiskReport, (), (path, free, total, lacks_inodes, lacks_data))
+BOOST_DESCRIBE_STRUCT(DiskReport, (), (path, free, total, lacks_inodes, lacks_data, is_read_only))
 
 struct CertificateReport {
     std::string file;
@@ -74,9 +75,13 @@ struct BackupReport {
     std::string next;      // the path for one that is saved now
     std::int64_t age = 0;  // seconds
     std::string damage;    // why `file` would not restore
+    std::string save_error;
     std::string upload_error;
+    bool is_bucket_unchecked = false;
 };
-BOOST_DESCRIBE_STRUCT(BackupReport, (), (scheduled, overdue, file, next, age, damage, upload_error))
+BOOST_DESCRIBE_STRUCT(BackupReport, (),
+                      (scheduled, overdue, file, next, age, damage, save_error, upload_error,
+                       is_bucket_unchecked))
 
 // Each value is an error, or "".
 struct ProbeReport {

@@ -16,9 +16,10 @@ namespace tools {
 SnapshotUploader::SnapshotUploader(Options options)
     : options_(std::move(options)), thread_([this](const std::stop_token& stop) { run(stop); }) {}
 
-std::string SnapshotUploader::error() {
+std::optional<std::string> SnapshotUploader::error() {
     const std::uint64_t request = ++requested_;
-    retry_for(base::Millis(2000), [&] { return checked_ >= request || !error_.load()->empty(); });
+    const auto is_known = [&] { return checked_ >= request || !error_.load()->empty(); };
+    if (!retry_for(base::Millis(2000), is_known)) return std::nullopt;
     return *error_.load();
 }
 

@@ -5,6 +5,7 @@
 
 #include <atomic>
 #include <memory>
+#include <optional>
 #include <thread>
 
 #include "hosts/lifecycle/backup/s3_bucket.h"
@@ -24,9 +25,9 @@ class SnapshotUploader {
     explicit SnapshotUploader(Options options);
 
     // Why the last attempt failed, or "". The first attempt writes and deletes an empty object. A
-    // call also makes it check that the bucket still has the newest snapshot, and waits up to
-    // two seconds for that. Any thread.
-    std::string error();
+    // call also makes it check that the bucket still has the newest snapshot, and returns nullopt
+    // if that takes over two seconds. Any thread.
+    std::optional<std::string> error();
 
   private:
     void run(const std::stop_token& stop);

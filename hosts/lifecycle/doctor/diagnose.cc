@@ -63,6 +63,12 @@ struct MemberChecks : Checks {
             m.name);
         if (is_stopped(m))
             cure = "Run coxctl start on " + m.name + ".";
+        else if (port_state(m.ports, m.client) == kPortClosed &&
+                 port_state(m.ports, m.peer) == kPortClosed)
+            cure = fmt::format(
+                "Run coxctl start on {}. First stop any other program that listens on {}, and "
+                "check that no firewall rejects {}.",
+                m.name, m.api, m.client);
         else if (is_running(m) && port_state(m.ports, m.client) != kPortOpen)
             cure = fmt::format("It is running. Allow TCP to {} from this host.", m.client);
         else if (is_running(m) && m.metrics.error().find("certificate") != std::string::npos)
@@ -70,8 +76,9 @@ struct MemberChecks : Checks {
                 "It is running, with other CAs or a wrong clock. Run coxctl doctor on {}.", m.name);
         else if (is_running(m))
             cure = fmt::format(
-                "It accepts connections, so it hangs, or the network drops large packets (MTU). If "
-                "it does not respond to its own coxctl status, run coxctl restart on {}.",
+                "It accepts connections, so it hangs, has no free file descriptors, or the network "
+                "drops large packets (MTU). If it does not respond to its own coxctl status, run "
+                "coxctl restart on {}.",
                 m.name);
         add(!m.node.is_learner, "member", m.name,
             m.name + " does not respond: " + m.metrics.error(), cure);
@@ -231,7 +238,8 @@ std::vector<MemberState> member_states(const Facts& facts) {
                        .is_up = m.is_up(),
                        .is_leader = m.status && m.status->leader == m.node.id,
                        .is_ready = !m.ready.failed(),
-                       .is_on_trial = m.report && m.report->trial.active});
+                       .is_on_trial = m.report && m.report->trial.active,
+                       .lacks_files = m.report && m.report->disk.lacks_data});
         for (const MemberFacts& other : facts.members)
             if (other.metrics && is_blocked(m, other.peer))
                 out.back().unreachable.push_back(other.name);
@@ -239,14 +247,22 @@ std::vector<MemberState> member_states(const Facts& facts) {
     return out;
 }
 
-bool majority_runs(const Facts& facts) {
-    int voters = 0, running = 0;
+std::string recovery_hazard(const Facts& facts, const std::string& name) {
+    const auto own = std::ranges::find(facts.members, name, &MemberFacts::name);
+    int voters = 0, usable = 0;
+    std::string newer;
     for (const MemberFacts& m : facts.members) {
+        if (own != facts.members.end() && own->status && m.status &&
+            m.status->cluster == own->status->cluster && m.status->applied > own->status->applied)
+            newer = m.name + " has more recent data. Recover from that node";
         if (m.node.is_learner) continue;
         ++voters;
-        running += int(m.metrics ? member_repair(*m.metrics).empty() : is_running(m));
+        usable +=
+            int(m.metrics ? member_repair(*m.metrics).empty() : is_running(m) || m.name == name);
     }
-    return voters > 1 && 2 * running > voters;
+    if (voters == 1 || 2 * usable <= voters) return newer;
+    return "most members are running once this one is, so a recovery could split the cluster. "
+           "Follow coxctl doctor, or permanently stop the others";
 }
 
 Diagnosis diagnose(const Facts& facts) {

@@ -39,6 +39,15 @@ struct ApiChecks : Checks {
                    "haproxy.cfg.";
         for (const Finding& f : out.findings)
             if (f.check == "link" || f.check == "vip" || f.check == "vrrp") return f.cure;
+        const auto sees_vip = [&](bool holds, std::string_view state) {
+            return std::ranges::any_of(facts.members, [&](const MemberFacts& m) {
+                return m.report && m.report->holds_vip == holds && m.links &&
+                       m.links->contains(facts.vip) && m.links->at(facts.vip) == state;
+            });
+        };
+        if (sees_vip(true, kPortOpen) && sees_vip(false, kPortClosed))
+            return "The VIP's holder listens, so another host uses that address, or a firewall "
+                   "rejects the connections. Compare the MAC addresses with ip neighbor.";
         return fmt::format(
             "Allow TCP to {} on all nodes, and read the logs in /var/lib/coxswain/vip.", facts.vip);
     }

@@ -103,15 +103,20 @@ struct HostChecks : Checks {
                 fmt::format("{} has only {:.0f} MiB free in {}", name, free / kMiB,
                             report.disk.path),
                 "Free some space, or follow coxctl runbook full-disk.");
+        if (report.disk.is_read_only)
+            add(kError, "disk", name, name + " has a read-only file system at " + report.disk.path,
+                "Look for disk errors with dmesg. Then repair the file system, and remount it.");
         if (report.disk.lacks_inodes)
             add(kError, "disk", name, name + " has almost no free inodes in " + report.disk.path,
                 "Delete other files on that file system; du --inodes finds them.");
         if (report.disk.lacks_data)
             add(kError, "data", name,
                 fmt::format("{} was deleted while {} runs", report.disk.path, name),
-                facts.members.size() > 2
+                has_quorum_without(member_states(facts), name)
                     ? "Run coxctl restart on " + name + ". It then copies the data from the others."
-                    : "Do not stop it. Run coxctl snapshot save FILE, and restore that snapshot.");
+                    : fmt::format("Do not stop it. Run mkdir -p {} && coxctl snapshot save FILE on "
+                                  "{}, and restore that snapshot.",
+                                  shell_word(report.disk.path), name));
         if (!report.starts_at_boot)
             add(kWarning, "boot", name,
                 name + " would not start after a reboot, because a unit is disabled",
@@ -137,11 +142,13 @@ struct HostChecks : Checks {
                               "can instead "
                               "delete " +
                                   report.disk.path + "/restore.staged.");
-        if (!report.vip.empty())
+        if (!report.vip.empty() && !report.disk.is_read_only)
             add(kWarning, "vip", name, name + " cannot serve the VIP: " + report.vip,
                 report.vip == kVipOffLink
                     ? "Set vip to such an address with coxctl config apply --force."
-                    : "Run coxctl start on " + name + ".");
+                : report.vip == kVipStopped
+                    ? "Run coxctl start on " + name + "."
+                    : "Correct that on " + name + ", unless the service recovers by itself.");
     }
 
     void check_certificate(const std::string& name, const CertificateReport& certificate,
@@ -167,7 +174,10 @@ struct HostChecks : Checks {
         if (!backup.scheduled)
             return add(kWarning, "backup", name, name + " takes no snapshots",
                        "Set snapshot-schedule with coxctl config apply.");
-        if (backup.overdue)
+        if (!backup.save_error.empty())
+            add(kWarning, "backup", name, name + " cannot save snapshots: " + backup.save_error,
+                "Correct that on " + name + ". It tries again within five minutes.");
+        else if (backup.overdue)
             add(kWarning, "backup", name,
                 fmt::format("{} has saved no snapshot for {:.1f} hours", name,
                             double(backup.age) / 3600),
@@ -176,6 +186,7 @@ struct HostChecks : Checks {
             add(kWarning, "backup", name,
                 fmt::format("The newest snapshot of {} would not restore: {}", name, damage),
                 fmt::format("Run coxctl snapshot save {} on {}.", shell_word(backup.next), name));
+        if (backup.is_bucket_unchecked) out.unfinished.push_back("the S3 bucket of " + name);
         if (const auto& error = backup.upload_error; !error.empty())
             add(kError, "upload", name, name + " cannot upload snapshots: " + error,
                 "Correct the bucket or the snapshot-s3 settings, and test them with coxctl "

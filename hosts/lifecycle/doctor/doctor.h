@@ -40,8 +40,8 @@ struct Diagnosis {
 // These are pure.
 Diagnosis diagnose(const Facts& facts);
 std::vector<MemberState> member_states(const Facts& facts);
-// Whether most of several voters run with their data, and so lack only a network to have a quorum.
-bool majority_runs(const Facts& facts);
+// Why a new cluster should not start from the data of `name`, and the safe way; or "".
+std::string recovery_hazard(const Facts& facts, const std::string& name);
 
 std::string findings_text(const std::vector<Finding>& findings);
 boost::json::value findings_json(const Facts& facts);

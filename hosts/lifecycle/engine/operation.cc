@@ -42,7 +42,13 @@ bool has_quorum_without(const std::vector<MemberState>& members, const std::stri
 }
 
 std::string stop_hazard(const std::vector<MemberState>& members, const std::string& name) {
-    if (has_quorum_without(members, name) || !has_quorum_without(members, "")) return "";
+    if (has_quorum_without(members, name)) return "";
+    if (std::ranges::any_of(members, [&](auto& m) { return m.name == name && m.lacks_files; }))
+        return fmt::format(
+            "Stopping {} can lose the cluster's data, because its files were deleted. Save a "
+            "snapshot first; see coxctl doctor.",
+            name);
+    if (!has_quorum_without(members, "")) return "";
     std::vector<std::string> faults;
     for (const MemberState& m : members) {
         if (!m.votes || m.name == name) continue;

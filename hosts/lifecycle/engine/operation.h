@@ -17,6 +17,7 @@ struct MemberState {
     bool is_ready = true;  // its API server
     bool is_on_trial = false;
     std::vector<std::string> unreachable;  // the members whose peer port it cannot reach
+    bool lacks_files = false;              // it runs, but its data directory was deleted
 };
 
 // Whether the others can elect a leader while `name` is stopped, or after it was removed.

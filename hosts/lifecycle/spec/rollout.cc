@@ -146,6 +146,8 @@ class Rollout final : public RollingChange {
             TRY_VOID(add_upgrade_hazards(host_, *in.release, options_.timeout, &plan_.hazards));
         // HAProxy uses the nodes that have its port, and falls back to the usual port if none has.
         if (!agree_on(from, to, "proxy-protocol-port")) ignored_checks_ = {"backend"};
+        // Each router ID has its own holder.
+        if (!agree_on(from, to, "vip-router-id")) ignored_checks_.insert("vrrp");
         if (agree_on(from, to, "vip")) return plan_.hazards;
         // The kubeconfigs follow only after the commit.
         if (from.contains("vip")) ignored_checks_ = {"backend", "endpoint"};

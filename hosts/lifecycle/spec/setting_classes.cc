@@ -20,6 +20,7 @@ struct SettingRule {
 };
 
 constexpr const char* kLocksOutUsers = "locks out its users. Give them other credentials first";
+constexpr const char* kRenamesUsers = "renames users or groups. Bind their new names first";
 
 constexpr SettingRule kSettingRules[] = {
     {"vip", SettingClass::kStaged,
@@ -41,8 +42,13 @@ constexpr SettingRule kSettingRules[] = {
      "rejects what only that authorizer allows. Grant it in another way first", "Node,RBAC"},
     {"authentication-config", SettingClass::kStaged, kLocksOutUsers},
     {"authentication-token-webhook-config-file", SettingClass::kStaged, kLocksOutUsers},
+    {"token-auth-file", SettingClass::kStaged, kLocksOutUsers},
     {"oidc-issuer-url", SettingClass::kStaged, kLocksOutUsers},
     {"oidc-client-id", SettingClass::kStaged, kLocksOutUsers},
+    {"oidc-username-claim", SettingClass::kStaged, kRenamesUsers, "sub"},
+    {"oidc-username-prefix", SettingClass::kStaged, kRenamesUsers, "the default"},
+    {"oidc-groups-claim", SettingClass::kStaged, kRenamesUsers},
+    {"oidc-groups-prefix", SettingClass::kStaged, kRenamesUsers, "the default"},
     {"cluster-cidr", SettingClass::kStaged,
      "leaves the Nodes with pod CIDRs outside of the cluster's. Replace those Nodes first"},
     {kPodNetworkKey, SettingClass::kStaged,
@@ -88,6 +94,8 @@ std::vector<std::string> setting_hazards(const Spec& from, const Spec& to, doubl
     std::vector<std::string> out;
     for (const SettingRule& rule : kSettingRules) {
         if (rule.harm == nullptr || agree_on(from, to, rule.key)) continue;
+        if (std::string_view(rule.key).starts_with("oidc-") && !from.contains("oidc-issuer-url"))
+            continue;
         const auto kept = values_in_effect(to, rule);
         for (const auto& value : values_in_effect(from, rule))
             if (std::ranges::count(kept, value) == 0)

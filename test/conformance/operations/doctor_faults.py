@@ -3,12 +3,13 @@
 
 import json
 import pathlib
+import re
 import shutil
 import sys
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "integration"))
 from harness import contains, equal, eventually, main, run
-from host_lab import SHARED, VIP, LabHost, cure_all, isolate, nodes, start
+from host_lab import SHARED, VIP, LabHost, cure_all, hosts, isolate, nodes, start
 
 isolate()
 a, b, c = nodes
@@ -71,6 +72,63 @@ def a_deleted_binding_and_deleted_data() -> None:
     cures("has no permissions")
     shutil.rmtree(b.dir / "state/data")
     cures("was deleted while m2 runs")
+
+
+def a_read_only_disk() -> None:
+    b.shell(f"mount --bind {b.disk} {b.disk}; mount -o remount,bind,ro {b.disk}")
+    names("m2 has a read-only file system")
+    b.coxctl("stop")
+    b.run("umount", "--lazy", b.disk)
+    cure_all(a)
+
+
+def strangers_on_the_api_port_and_on_the_vip() -> None:
+    b.coxctl("stop")
+    b.start(
+        sys.executable, "-c", f"import socket, time; s = socket.create_server(('{b.address}', 6443)); time.sleep(99)"
+    )
+    names(f"any other program that listens on {b.address}:6443")
+    b.power_off()
+    cure_all(a)
+    stranger = hosts.Host("stranger", 9)
+    greet = "; ".join(f"echo >/dev/udp/{node.address}/9" for node in nodes)
+    stranger.start("bash", "-c", f"while sleep 0.3; do ip neighbor flush all; {greet}; done")
+    names("another host uses that address")
+    stranger.power_off()
+    cure_all(a)
+
+
+def a_lost_cluster_key_and_a_lost_configuration() -> None:
+    (SHARED / "ann").write_text(a.coxctl("kubeconfig", "create", "--user=ann"))
+    (b.dir / "cluster.key").unlink()
+    names("cluster.key")
+    a.coxctl("revoke", "user", "ann")
+    contains(a.shell(f"kubectl --kubeconfig {SHARED}/ann -s https://{b.address}:6443 get --raw /api")[1], "logged in")
+    (b.dir / "config.yaml").write_text("")
+    names("config.yaml", b)
+    b.coxctl("leave", "--force")
+    b.join(a, "--replace", b.name)
+    cure_all(a)
+
+
+def a_stopped_node_that_would_restore_the_quorum() -> None:
+    a.coxctl("stop")
+    c.power_off()
+    eventually("recover refuses", lambda: "could split the cluster" in a.shell("coxctl recover")[1], 60)
+    cure_all(a)
+
+
+def a_new_router_id_and_snapshots_that_fail() -> None:
+    spec = a.coxctl("config", "get")
+    (SHARED / "spec").write_text(spec.replace(": 0s", ": 3s") + "vip-router-id: 77\nsnapshot-schedule: '* * * * *'\n")
+    a.coxctl("config", "apply", SHARED / "spec", timeout=300)
+    directory = b.dir / "state/snapshots"
+    b.shell(f"mkdir -p {directory}; mount -t tmpfs -o ro none {directory}")
+    eventually("doctor names it", lambda: "m2 cannot save snapshots" in str(a.diagnosis()), 120, 3)
+    b.run("umount", directory)
+    eventually("it has tried again", lambda: a.diagnosis()["verdict"] == "healthy", 120, 3)
+    (SHARED / "spec").write_text(spec)
+    a.coxctl("config", "apply", SHARED / "spec", timeout=300)
 
 
 def no_free_inodes() -> None:
@@ -154,6 +212,18 @@ def a_recovery_on_a_dedicated_disk() -> None:
     equal(a.run("ls", data), "lost+found\n")
 
 
+def the_only_nodes_data_is_deleted() -> None:
+    c.shell(f"kubectl --kubeconfig {c.dir}/admin.kubeconfig create namespace kept")
+    shutil.rmtree(c.dir / "state/data")
+    contains(c.shell("script -qec 'coxctl restart' /dev/null")[1], "can lose the cluster's data")
+    cure = re.search("Do not stop it. Run (.*?) FILE", str(c.diagnosis()))[1]
+    equal(c.shell(f"{cure} {SHARED}/last.db")[0], 0)
+    key = shutil.copy(c.dir / "cluster.key", SHARED)
+    c.coxctl("leave", "--force")
+    c.coxctl("restore", SHARED / "last.db", "--cluster-key", key)
+    contains(c.shell(f"kubectl --kubeconfig {c.dir}/admin.kubeconfig get namespace kept")[1], "Active")
+
+
 main(
     [
         blocked_ports_of_one_node,
@@ -162,12 +232,18 @@ main(
         all_peer_ports_blocked,
         dropped_vrrp_and_dropped_large_packets,
         a_deleted_binding_and_deleted_data,
+        a_read_only_disk,
+        strangers_on_the_api_port_and_on_the_vip,
+        a_lost_cluster_key_and_a_lost_configuration,
+        a_stopped_node_that_would_restore_the_quorum,
+        a_new_router_id_and_snapshots_that_fail,
         no_free_inodes,
         a_stranger_with_the_lease_and_a_node_that_is_not_ready,
         a_disk_from_before_a_restore,
         a_disk_from_before_a_revocation,
         a_changed_address_and_a_changed_vip,
         a_restore_into_another_subnet,
+        the_only_nodes_data_is_deleted,
         a_recovery_on_a_dedicated_disk,
     ]
 )

@@ -224,6 +224,7 @@ def a_key_that_cannot_write_is_reported_before_the_first_snapshot() -> None:
 def a_hung_upload_does_not_delay_a_shutdown() -> None:
     faults["PUT"] = [1]
     eventually("the upload hangs", lambda: not faults["PUT"])
+    contains(node.coxctl("doctor", "--timeout=20s", check=False)[1], "the S3 bucket of cp")
     began = time.monotonic()
     node.coxctl("stop")
     equal(time.monotonic() - began < 5, True)

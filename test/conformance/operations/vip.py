@@ -106,6 +106,17 @@ def killed_processes_return_or_are_named() -> None:
     served_by(a, b, c)
 
 
+def hung_processes_are_named_and_replaced() -> None:
+    holder, other, here = sorted(nodes, key=lambda node: not node.has_address())
+    holder.send("STOP", "keepalived")
+    other.send("STOP", "haproxy")
+    for node, name in (holder, "keepalived"), (other, "haproxy"):
+        text = f"{node.name} cannot serve the VIP: {name} does not respond"
+        eventually(text, lambda text=text: text in here.coxctl("doctor", check=False)[1])
+    eventually("both have ended", lambda: all("T" not in node.run("ps", "-eo", "state=") for node in nodes), 60, 1)
+    served_by(a, b, c)
+
+
 def the_service_follows_an_upgrade() -> None:
     holder = next(node for node in nodes if node.has_address())
     pathlib.Path(shutil.copy(COXCTL, PROGRAMS / "new")).rename(PROGRAMS / "coxctl")
@@ -226,6 +237,7 @@ main(
         the_holder_loses_power,
         a_node_without_its_peers_gives_the_vip_up,
         killed_processes_return_or_are_named,
+        hung_processes_are_named_and_replaced,
         the_service_follows_an_upgrade,
         a_lost_reload_is_repeated,
         doctor_names_a_partition_and_a_full_disk,
