@@ -203,11 +203,14 @@ class Node {
                     Done<etcdserverpb::LeaseKeepAliveResponse> done) {
         lease_keep_alive(request.id(), std::move(done));
     }
-    // Calls `then` once each of these members has responded after its tick, or counts as lost.
-    void after_roll_call(std::map<raft::NodeId, std::uint64_t> heard_at,
-                         base::UniqueFunction<void()> then);
+    // Calls `then` once no change of the membership is in progress, and each of these members has
+    // responded after its tick or counts as lost. It times out at `until`, by now_ms().
+    void after_roll_call(std::map<raft::NodeId, std::uint64_t> heard_at, std::int64_t until,
+                         base::UniqueFunction<void(base::Status)> then);
+    // `check` runs right before the change is proposed.
     template <class T>
-    void change_members(const std::vector<MembershipChange>& changes, Done<T> done);
+    void change_members(const std::vector<MembershipChange>& changes,
+                        std::function<base::Status()> check, Done<T> done);
     void revoke_expired();
     etcdserverpb::LeaseKeepAliveResponse renewed(std::int64_t id, std::int64_t ttl) const;
     // Renewals that came when a lease had run out: once it is revoked, or another member leads.
@@ -250,6 +253,7 @@ class Node {
     std::optional<std::int64_t> leader_lost_ms_;
     std::int64_t tick_due_ms_ = INT64_MAX;
     std::atomic<bool> lacks_leader_ = false;
+    bool changes_members_ = false;
     bool leaving_ = false;
     std::vector<Done<etcdserverpb::DefragmentResponse>> defragmenting_;
     std::vector<std::pair<std::int64_t, Done<etcdserverpb::LeaseKeepAliveResponse>>> ending_;

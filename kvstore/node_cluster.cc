@@ -63,40 +63,51 @@ void Node::member_list(bool linearizable, Done<pb::MemberListResponse> done) {
     });
 }
 
-void Node::after_roll_call(std::map<raft::NodeId, std::uint64_t> heard_at,
-                           base::UniqueFunction<void()> then) {
+void Node::after_roll_call(std::map<raft::NodeId, std::uint64_t> heard_at, std::int64_t until,
+                           base::UniqueFunction<void(base::Status)> then) {
     const auto& progress = replica_.core().progress();
     std::erase_if(heard_at, [&](const auto& member) {
         const auto it = progress.find(member.first);
         return it == progress.end() || !it->second.alive() || it->second.heard_at > member.second;
     });
-    if (heard_at.empty()) return then();
-    ask_again_.push_back([this, silent = std::move(heard_at), t = std::move(then)]() mutable {
-        after_roll_call(std::move(silent), std::move(t));
+    if (heard_at.empty() && !changes_members_) return then({});
+    if (machine_.now_ms() >= until) return then(errors::timeout());
+    ask_again_.push_back([this, heard_at, until, t = std::move(then)]() mutable {
+        after_roll_call(std::move(heard_at), until, std::move(t));
     });
     plan_tick();
 }
 
 template <class T>
-void Node::change_members(const std::vector<MembershipChange>& changes, Done<T> done) {
-    auto respond = [this, d = std::move(done)](base::Result<std::vector<Member>> members) mutable {
-        if (!members) return d(members.error());
-        T response;
-        fill_header(response.mutable_header());
-        for (const auto& member : *members)
-            fill_member(member, response.add_members());
-        d(std::move(response));
-    };
+void Node::change_members(const std::vector<MembershipChange>& changes,
+                          std::function<base::Status()> check, Done<T> done) {
     // A stopped member counts as alive for two more election timeouts. A new quorum must not
     // depend on it.
     std::map<raft::NodeId, std::uint64_t> heard_at;
-    for (const auto& [id, progress] : replica_.core().progress())
-        if (id != replica_.id()) heard_at[id] = progress.heard_at;
-    for (const MembershipChange& change : changes)
-        if (change.kind != MembershipChange::Kind::kPromote) heard_at.erase(change.member.id);
-    after_roll_call(std::move(heard_at), [this, changes, r = std::move(respond)]() mutable {
-        replica_.change_membership(changes, std::move(r));
-    });
+    for (const auto& [id, progress] : replica_.core().progress()) {
+        const auto own = std::ranges::find(changes, id, [](auto& one) { return one.member.id; });
+        const bool is_needed = own == changes.end() ? replica_.core().config().is_voter(id)
+                                                    : own->kind == MembershipChange::Kind::kPromote;
+        if (is_needed && id != replica_.id()) heard_at[id] = progress.heard_at;
+    }
+    auto propose = [this, changes, check, done = std::move(done)](base::Status allowed) mutable {
+        if (allowed) allowed = check();
+        if (!allowed) return done(allowed.error());
+        changes_members_ = true;
+        auto respond = [this, alive = alive_,
+                        d = std::move(done)](base::Result<std::vector<Member>> members) mutable {
+            if (*alive) changes_members_ = false;
+            if (!members) return d(members.error());
+            T response;
+            fill_header(response.mutable_header());
+            for (const auto& member : *members)
+                fill_member(member, response.add_members());
+            d(std::move(response));
+        };
+        replica_.change_membership(changes, std::move(respond));
+    };
+    after_roll_call(std::move(heard_at), machine_.now_ms() + replica_.request_timeout().count(),
+                    std::move(propose));
 }
 
 // The one that is to come is not there yet, and counts: those who are must be a majority without
@@ -116,10 +127,13 @@ void Node::member_add(pb::MemberAddRequest request, Done<pb::MemberAddResponse> 
     if (auto bad = check_peer_urls(members, raft::kNobody, urls); !bad) return done(bad.error());
     if (!replica_.is_leader())
         return ask_leader("/etcdserverpb.Cluster/MemberAdd", request, std::move(done));
-    auto checked = request.islearner() ? check_add_learner(members, options_.max_learners)
-                                       : check_add_voter(members);
-    if (!checked) return done(checked.error());
-    if (!request.islearner() && !may_add_voter()) return done(errors::unhealthy());
+    const auto check = [this, urls, is_learner = request.islearner()]() -> base::Status {
+        const auto current = replica_.members();
+        TRY_VOID(check_peer_urls(current, raft::kNobody, urls));
+        if (is_learner) return check_add_learner(current, options_.max_learners);
+        TRY_VOID(check_add_voter(current));
+        return may_add_voter() ? base::Status() : errors::unhealthy();
+    };
     MembershipChange change;
     change.kind = request.islearner() ? MembershipChange::Kind::kAddLearner
                                       : MembershipChange::Kind::kAddVoter;
@@ -129,7 +143,7 @@ void Node::member_add(pb::MemberAddRequest request, Done<pb::MemberAddResponse> 
     change.member.learner = request.islearner();
     const auto id = change.member.id.value();
     change_members<pb::MemberAddResponse>(
-        {std::move(change)},
+        {std::move(change)}, check,
         [id, d = std::move(done)](base::Result<pb::MemberAddResponse> response) mutable {
             if (response)
                 for (const auto& member : response->members())
@@ -144,9 +158,10 @@ void Node::member_remove(pb::MemberRemoveRequest request, Done<pb::MemberRemoveR
     MembershipChange change;
     change.kind = MembershipChange::Kind::kRemove;
     change.member.id = raft::NodeId(request.id());
-    if (auto bad = check_remove(replica_.members(), change.member.id); !bad)
-        return done(bad.error());
-    change_members<pb::MemberRemoveResponse>({std::move(change)}, std::move(done));
+    const auto check = [this, change] {
+        return check_remove(replica_.members(), change.member.id);
+    };
+    change_members<pb::MemberRemoveResponse>({std::move(change)}, check, std::move(done));
 }
 
 void Node::member_update(pb::MemberUpdateRequest request, Done<pb::MemberUpdateResponse> done) {
@@ -161,7 +176,8 @@ void Node::member_update(pb::MemberUpdateRequest request, Done<pb::MemberUpdateR
         if (member.id == id) change.member = member;
     if (change.member.id != id) return done(errors::member_not_found());
     change.member.peer_urls = urls;
-    change_members<pb::MemberUpdateResponse>({std::move(change)}, std::move(done));
+    const auto check = [this, id, urls] { return check_peer_urls(replica_.members(), id, urls); };
+    change_members<pb::MemberUpdateResponse>({std::move(change)}, check, std::move(done));
 }
 
 void Node::member_promote(pb::MemberPromoteRequest request, Done<pb::MemberPromoteResponse> done) {
@@ -170,9 +186,10 @@ void Node::member_promote(pb::MemberPromoteRequest request, Done<pb::MemberPromo
     MembershipChange change;
     change.kind = MembershipChange::Kind::kPromote;
     change.member.id = raft::NodeId(request.id());
-    if (auto bad = check_promote(replica_.members(), change.member.id); !bad)
-        return done(bad.error());
-    change_members<pb::MemberPromoteResponse>({std::move(change)}, std::move(done));
+    const auto check = [this, change] {
+        return check_promote(replica_.members(), change.member.id);
+    };
+    change_members<pb::MemberPromoteResponse>({std::move(change)}, check, std::move(done));
 }
 
 void Node::members_change(coxswainpb::MembersChangeRequest request,
@@ -190,8 +207,8 @@ void Node::members_change(coxswainpb::MembersChangeRequest request,
         add(MembershipChange::Kind::kPromote, id);
     for (const auto id : request.remove())
         add(MembershipChange::Kind::kRemove, id);
-    if (auto bad = check_change(replica_.members(), changes); !bad) return done(bad.error());
-    change_members<coxswainpb::MembersChangeResponse>(changes, std::move(done));
+    const auto check = [this, changes] { return check_change(replica_.members(), changes); };
+    change_members<coxswainpb::MembersChangeResponse>(changes, check, std::move(done));
 }
 
 }  // namespace kvstore

@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """All members of a running cluster are replaced, one by one, while it is written to; stores of their own, in clear text."""
 import json
+from concurrent.futures import ThreadPoolExecutor
 
 import stores
 from harness import COXCTL, COXSWAIN, contains, equal, eventually, free_port, grpc, main, run
@@ -57,6 +58,13 @@ def a_removal_does_not_count_on_a_member_that_has_just_stopped():
     contains(run(COXCTL, "member", "remove", ids[running.name], "--endpoints", "http://" + leader.client, check=False)[1], "unhealthy cluster")
     contains(stores.etcdctl(leader.client, "put", "quorum", "kept"), "OK")
     stopped.start().ready()
+
+
+def concurrent_additions_cannot_share_a_url():
+    with ThreadPoolExecutor() as pool:
+        results = sorted(pool.map(lambda _: coxctl("member", "add", "--learner", "--peer-urls", "http://127.0.0.1:1", "-o", "json", check=False), range(3)))
+    equal([code for code, _ in results], [0, 1, 1], results)
+    coxctl("member", "remove", json.loads(results[0][1])["id"])
 
 
 def a_learner_serves_little(learner):
@@ -160,6 +168,6 @@ def a_store_alone_becomes_a_cluster():
 
 
 if __name__ == "__main__":
-    main([start, refusals_in_etcds_words, a_removal_does_not_count_on_a_member_that_has_just_stopped,
+    main([start, refusals_in_etcds_words, a_removal_does_not_count_on_a_member_that_has_just_stopped, concurrent_additions_cannot_share_a_url,
           all_members_are_replaced_under_load, nothing_is_lost_and_all_agree,
           a_member_that_joined_restarts_from_its_own_directory, a_leader_gets_another_address, a_store_alone_becomes_a_cluster, a_removed_member_does_not_start_again])
