@@ -147,11 +147,9 @@ void CustomResources::set(const Ptr<CustomResourceDefinition>& definition) {
         return;
     Versions found;
     std::vector<CustomResource*> all;
-    int written = 0;
+    // Objects and their managedFields may still be in a version that is not served.
     for (int i = 0; i < definition->spec().versions_size(); ++i) {
         const auto& version = definition->spec().versions(i);
-        // The others are needed too: objects and their managedFields may still be in them.
-        if (version.served() || version.storage()) ++written;
         auto made = std::make_unique<CustomResource>(*definition, i);
         auto& known = known_[identity(made->info())];
         if (known == nullptr) known = std::move(made);
@@ -164,7 +162,7 @@ void CustomResources::set(const Ptr<CustomResourceDefinition>& definition) {
         resource->versions_.assign(all.begin(), all.end());
         // With several versions, an object may have been written by the schema of another one.
         resource->info_.complete_since =
-            written == 1 ? version_of(*definition) : std::numeric_limits<std::int64_t>::max();
+            all.size() == 1 ? version_of(*definition) : std::numeric_limits<std::int64_t>::max();
     }
     std::sort(found.served.begin(), found.served.end(), [](const auto* a, const auto* b) {
         return is_preferred_version(a->info().version, b->info().version);

@@ -27,6 +27,7 @@ base::Result<std::unique_ptr<api::Message>> applied(const ApplyRequest& request,
     auto* m = api::mutable_meta(out.get());
     TRY_VOID(match_namespace(*request.resource, request.namespace_name, m));
     TRY_VOID(match_name(request.name, *m));
+    if (request.subresource == "scale") TRY_VOID(rules.scale(*request.resource, *out));
     return out;
 }
 
@@ -75,10 +76,12 @@ base::Result<Configuration> of_parent(const api::ResourceInfo& resource, Configu
                             {"kind", std::string(resource.kind)},
                             {"metadata", std::move(metadata)}};
     const auto* spec = said.if_contains("spec");
-    if (spec != nullptr) out.emplace("spec", *spec);
-    // A CRD says where its objects have their replicas.
-    if (resource.custom != nullptr && spec != nullptr && spec->is_object() &&
-        spec->get_object().contains("replicas")) {
+    boost::system::error_code absent;
+    const auto* replicas = scale.value.find_pointer("/spec/replicas", absent);
+    if (resource.custom == nullptr) {
+        if (spec != nullptr) out.emplace("spec", *spec);
+    } else if (replicas != nullptr && replicas->is_number()) {
+        // A CRD says where its objects have their replicas.
         const auto parent = api::clone(resource.prototype());
         TRY_VOID(
             kinds::rules_of(resource).set_replicas(resource, parent.get(), read.spec().replicas()));

@@ -99,6 +99,8 @@ class JsonObject final : public Map {
             const auto* value = object->object_.if_contains(field.key());
             const auto* known = type_->field(escape_name(view(field.key())));
             if (!equal.visit(view(field.key())) || value == nullptr) return false;
+            // CEL would compare an integer with a double after rounding it.
+            if (known == nullptr && value->is_number() && field.value() != *value) return false;
             const TypePtr& type = known == nullptr ? dyn_type() : known->type;
             if (!equal(Value::from_json(field.value(), type), Value::from_json(*value, type)))
                 return false;

@@ -231,9 +231,9 @@ bool Comparer::operator()(const Value& a, const Value& b) {
     if (a.as<Value::Text>() != nullptr && b.as<Value::Text>() != nullptr)
         return a.text().size() == b.text().size() && spend(a.text().size() / kUnitBytes) &&
                a.text() == b.text();
-    // Both may just have been decoded.
-    if (a.as<Value::Bytes>() != nullptr && b.as<Value::Bytes>() != nullptr)
-        return spend((a.size() + b.size()) / kUnitBytes) && compare(a, b) == 0;
+    // They may just have been decoded, which is much slower than comparing.
+    for (const Value* v : {&a, &b})
+        if (v->as<Value::Bytes>() != nullptr && !spend(v->size() / (kUnitBytes / 8))) return false;
     if (a.list() != nullptr && b.list() != nullptr) return equal_lists(*a.list(), *b.list(), *this);
     if (a.map() != nullptr && b.map() != nullptr) return a.map()->equals(*b.map(), *this);
     if (a.opaque() != nullptr && b.opaque() != nullptr)

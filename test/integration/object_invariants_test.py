@@ -188,6 +188,8 @@ def nobody_owns_what_a_write_could_not_change() -> None:
     api.expect(409, "PATCH", path + "/scale?fieldManager=h", scale, **APPLY)
     if not IS_UPSTREAM:  # it returns 500
         api.expect(200, "PATCH", path + "/scale?fieldManager=h&force=true", scale, **APPLY)
+        for spec in {}, {"replicas": None}:
+            api.expect(500, "PATCH", path + "/scale?fieldManager=h", scale | {"spec": spec}, **APPLY)
         equal(api.expect(200, "GET", path)["spec"], {"n": 7})
 
 
@@ -287,7 +289,7 @@ def an_object_is_read_in_the_version_that_stored_it() -> None:
             api.expect(200, "PATCH", kind.crd, {"spec": spec})
             time.sleep(1 if IS_UPSTREAM else 0)
             equal(api.expect(200, "GET", path)["spec"], wanted, spec)
-    equal(api.expect(200, "PATCH", path, {"metadata": {"labels": {"a": "b"}}})["spec"], {"b": "kept", "d": "new"})
+    equal(api.expect(200, "PATCH", path + "/status", {"status": {"n": 1}})["spec"], {"b": "kept", "d": "new"})
 
 
 def a_manager_keeps_its_fields_when_its_version_is_not_served() -> None:
