@@ -20,7 +20,6 @@
 #include "hosts/lifecycle/config_lines.h"
 #include "hosts/lifecycle/http_call.h"
 #include "hosts/lifecycle/own_address.h"
-#include "hosts/lifecycle/progress.h"
 #include "hosts/lifecycle/remove_tree.h"
 #include "hosts/lifecycle/settings.h"
 #include "hosts/lifecycle/spec/convergence.h"
@@ -572,11 +571,15 @@ base::Status MasterHost::wait_ready(base::Millis timeout) const {
 
 base::Result<MasterHost> MasterHost::open_for_removal(const std::string& directory) {
     auto host = open(directory);
-    if (host || ::access((directory + "/keyring").c_str(), F_OK) != 0) return host;
+    std::error_code ec;
+    if (host || !fs::is_regular_file(directory + "/keyring", ec)) return host;
     TRY(const std::string path, absolute_path(directory, "--dir"));
     const std::string state = path == kHostDirectory ? kState : path + "/state";
-    say("{}/config.yaml is missing or invalid; looking for the data in {}", path, state);
-    return MasterHost({.directory = path, .state = state, .name = short_host_name()});
+    // Only that file names another data directory, or the unit of another instance.
+    if (!fs::exists(state + "/data/identity", ec) || (has_systemd() && path != kHostDirectory))
+        return refused(path + "/config.yaml is missing or invalid; copy it from another node, " +
+                       "and correct its name, data-dir and addresses");
+    return MasterHost({.directory = path, .state = state, .name = "this host"});
 }
 
 base::Status MasterHost::remove() const {

@@ -106,7 +106,7 @@ class MasterHost {
     bool starts_at_boot(bool with_vip) const;
     // Unavailable, with the end of its log, when it has ended or is not ready in time.
     base::Status wait_ready(base::Millis timeout) const;
-    // As open(), but with the default paths if a node has lost its config.yaml. Only for remove().
+    // As open(), but a node with the default paths needs no config.yaml. Only for remove().
     static base::Result<MasterHost> open_for_removal(const std::string& directory);
     // Stops it and removes all that was made. Not the programs.
     base::Status remove() const;

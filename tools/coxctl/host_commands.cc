@@ -120,7 +120,7 @@ base::Status add_member_worker(const MasterHost& host) {
 bool is_only_worker() {
     const auto member = MasterHost::open(flags.host.directory);
     return !member && member.error().code == base::Code::kNotFound &&
-           has_worker(flags.host.directory);
+           has_worker(flags.host.directory) && !hosts::HostFiles(flags.host.directory).keyring();
 }
 
 // Does nothing without a worker.
@@ -446,12 +446,14 @@ base::Status start() {
     return tell_ready(host, true);
 }
 
-// Package scripts, and those that shut a whole cluster down, get only a warning.
+// Package scripts, and those that shut a whole cluster down, get only a warning about the quorum.
 base::Status check_stop(const MasterHost& host, std::string_view when) {
-    const std::string hazard = stop_hazard(print_checkup(flags.host.directory, when), host.name());
+    const auto members = print_checkup(flags.host.directory, when);
+    const std::string hazard = stop_hazard(members, host.name());
     if (hazard.empty()) return {};
+    const bool loses_data = std::ranges::any_of(members, &MemberState::lacks_files);
     const bool is_interactive = ::isatty(STDIN_FILENO) == 1 && ::isatty(STDERR_FILENO) == 1;
-    TRY_VOID(refuse_hazards({hazard}, flags.rollout.force || !is_interactive));
+    TRY_VOID(refuse_hazards({hazard}, flags.rollout.force || !(is_interactive || loses_data)));
     say("warning: {}", hazard);
     return {};
 }

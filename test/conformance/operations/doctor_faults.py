@@ -106,6 +106,9 @@ def a_lost_cluster_key_and_a_lost_configuration() -> None:
     contains(a.shell(f"kubectl --kubeconfig {SHARED}/ann -s https://{b.address}:6443 get --raw /api")[1], "logged in")
     (b.dir / "config.yaml").write_text("")
     names("config.yaml", b)
+    moved = (b.dir / "state").rename(b.disk / "elsewhere")
+    contains(b.shell("coxctl leave --force")[1], "copy it from another node")
+    moved.rename(b.dir / "state")
     b.coxctl("leave", "--force")
     b.join(a, "--replace", b.name)
     cure_all(a)
@@ -215,7 +218,7 @@ def a_recovery_on_a_dedicated_disk() -> None:
 def the_only_nodes_data_is_deleted() -> None:
     c.shell(f"kubectl --kubeconfig {c.dir}/admin.kubeconfig create namespace kept")
     shutil.rmtree(c.dir / "state/data")
-    contains(c.shell("script -qec 'coxctl restart' /dev/null")[1], "can lose the cluster's data")
+    contains(c.shell("coxctl restart")[1], "can lose the cluster's data")
     cure = re.search("Do not stop it. Run (.*?) FILE", str(c.diagnosis()))[1]
     equal(c.shell(f"{cure} {SHARED}/last.db")[0], 0)
     key = shutil.copy(c.dir / "cluster.key", SHARED)
