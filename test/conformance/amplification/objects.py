@@ -89,7 +89,8 @@ def live(plane: Plane, scene: dict[str, Any], chosen: Sequence[str], share: floa
     plane.settle()
     # The quota stays, because a controller may still be creating objects.
     for path in *made[1:], namespace + "/pods", namespace + "/persistentvolumeclaims":
-        plane.api.expect(200, "DELETE", path + "?gracePeriodSeconds=0&propagationPolicy=Background")
+        status = plane.api.send("DELETE", path + "?gracePeriodSeconds=0&propagationPolicy=Background", {}, None)[0]
+        equal(status in (200, 404), True, f"{path}: {status}")  # Endpoints go with their Service
     return len(text)
 
 

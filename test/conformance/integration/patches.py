@@ -160,6 +160,8 @@ def patch_tests(p):
     # The same delay keeps a controller that is about to be restarted from finishing the Job.
     stop = "if test.restartController { cancel(); time.Sleep(time.Second); ctx = context.Background() }"
     p.replace(path, r"^func TestJobPodFailurePolicy\([\s\S]*?(?=op := func)", rf"\g<0>{stop}; ")
+    # The previous subtest's controller must have exited, or it suspends the Job and drops the Event.
+    p.replace(path, r"^func TestSuspendJob\([\s\S]*?(?=parallelism := )", r"\g<0>time.Sleep(time.Second); ")
     if p.minor >= 36:
         # A pod that the test deletes before the controller has seen the suspension keeps its finalizer.
         p.before(path, 't.Log("Deleting pods to make them go to Terminating state")', "time.Sleep(time.Second)")
