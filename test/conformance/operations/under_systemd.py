@@ -42,6 +42,7 @@ def init_enables_both_services() -> None:
 
 def the_load_balancer_is_sandboxed() -> None:
     inside = "/proc/$(cat /var/lib/coxswain/vip/haproxy/pid)/root"
+    eventually("keepalived sends heartbeats", lambda: machine.run(f"ls {inside}/run/coxswain-vip.heartbeat"))
     machine.run(f"cd {inside} && test -d etc -a ! -w etc -a ! -e run/systemd/private")
     server = "/proc/$(systemctl show -P MainPID coxswain)/root"
     machine.run(f"cd {server}/var/lib/coxswain && test -w data -a -f vip/haproxy/config -a ! -w vip/haproxy/config")
