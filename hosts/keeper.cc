@@ -151,7 +151,8 @@ base::Task<Keyring> Keeper::follow() {
     cluster_key = options_.files.key_for(kv.value(), cluster_key);
     auto keyring = open_stored_keyring(kv.value(), cluster_key);
     if (!keyring) co_return keyring.error().with_context("the keyring in the datastore");
-    if (local && local->serial > keyring->serial) {
+    if (local && local->is_newer_than(*keyring)) {
+        seen_revision_ = 0;  // to try again soon
         // The write fails if this member is only catching up.
         (void)co_await replace(store_.get(), own, kv.mod_revision());
         co_return local;

@@ -94,6 +94,7 @@ constexpr std::string_view kHandoverPrefix = "coxswain-handover ";
 void read_optional_fields(const json::object& root, Keyring* out) {
     if (!root.contains("serial")) return;
     if (root.contains("rollouts")) out->rollouts = root.at("rollouts").as_string();
+    if (root.contains("generation")) out->generation = root.at("generation").as_int64();
     out->admin_group = root.at("adminGroup").as_string();
     out->revoked = net::Revocations::decode(root.at("revoked").as_string()).value();
     out->serial = root.at("serial").as_int64();
@@ -190,6 +191,7 @@ base::Result<std::string> seal_keyring(const Keyring& k, std::string_view cluste
         {"adminGroup", k.admin_group},
         {"revoked", k.revoked.encode()},
         {"serial", k.serial},
+        {"generation", k.generation},
         {"restartSerial", k.restart_serial},
         {"adopted", k.is_adopted},
         {"externalCAs", to_json(k.external_cas)},

@@ -51,6 +51,9 @@ struct Keyring {
     std::int64_t serial = 0;          // counts the steps of revocations, which nodes never undo
     std::int64_t restart_serial = 0;  // a server that started with a lower serial restarts
     std::string handover;             // of the current cluster key (key_handover.h); not sealed
+    // Grows with each change by a command, and is at least the revision of the keyring that it
+    // replaced. 0: unknown, because an earlier release has sealed it.
+    std::int64_t generation = 0;
 
     // Of a cluster that came from kubeadm. `users` begins with kubeadm's CA, and also signs what
     // the API server presents to its clients and to kubelets.
@@ -61,6 +64,13 @@ struct Keyring {
     // kubeadm's CA if it has no key here. The settings then name the certificates that the API
     // server presents, and `users` signs only the kubeconfigs that coxctl issues.
     Authorities external_cas;
+
+    // Whether it has a change that `other` lacks. A node then puts its own keyring back into the
+    // datastore, so that no restore undoes a revocation or a rollout.
+    bool is_newer_than(const Keyring& other) const {
+        if (serial != other.serial) return serial > other.serial;
+        return other.generation != 0 && generation > other.generation;
+    }
 
     // What the API server's clients trust.
     const Authorities& api_cas() const {

@@ -3,7 +3,9 @@
 #include <fmt/format.h>
 
 #include "base/file.h"
+#include "hosts/lifecycle/retry.h"
 #include "hosts/put_at.h"
+#include "kvstore/errors.h"
 #include "kvstore/proto/rpc.pb.h"
 
 namespace tools {
@@ -51,10 +53,18 @@ base::Result<pb::MemberListResponse> members_of(const Target& store) {
 base::Status remove_member(const Target& store, std::uint64_t id) {
     pb::MemberRemoveRequest request;
     request.set_id(id);
-    TRY(const auto done,
-        call_at<pb::MemberRemoveResponse>(store, "/etcdserverpb.Cluster/MemberRemove", request));
-    (void)done;
-    return {};
+    base::Status done;
+    // A member that has just restarted counts only after a moment.
+    const bool is_decided = retry_for(base::Millis(10'000), [&] {
+        const auto removed = call_at<pb::MemberRemoveResponse>(
+            store, "/etcdserverpb.Cluster/MemberRemove", request);
+        done = removed ? base::Status() : removed.error();
+        return done || !kvstore::errors::is(done.error(), kvstore::errors::unhealthy());
+    });
+    if (done) return done;
+    return done.error().with_context(
+        is_decided ? "the removal of the member is not confirmed, see coxctl member list"
+                   : "the other members would have no quorum, see coxctl doctor");
 }
 
 base::Status add_backends(const MasterHost& host, base::Millis timeout, HaproxyOptions* options) {
@@ -168,6 +178,7 @@ base::Result<hosts::Keyring> change_keyring(
             return base::not_found("the datastore has no keyring yet; try again in a few seconds");
         TRY(hosts::Keyring keyring, hosts::open_keyring(found.kvs(0).value(), key));
         TRY_VOID(change(&keyring));
+        keyring.generation = std::max(keyring.generation + 1, found.kvs(0).mod_revision());
         TRY(const std::string sealed,
             hosts::seal_keyring(keyring, new_cluster_key.empty() ? key : new_cluster_key));
         const auto txn = hosts::put_at(found.kvs(0).mod_revision(), hosts::kKeyringKey, sealed);

@@ -9,7 +9,7 @@
 
 #include "base/file.h"
 #include "hosts/join.h"
-#include "hosts/lifecycle/agent/node_call.h"
+#include "hosts/lifecycle/agent/cluster_lock.h"
 #include "hosts/lifecycle/config_check.h"
 #include "hosts/lifecycle/host_api.h"
 #include "hosts/lifecycle/host_store.h"
@@ -30,6 +30,7 @@ namespace {
 constexpr base::Millis kReadyTimeout{60'000};
 constexpr base::Millis kCallTimeout{10'000};
 constexpr base::Millis kOthersJoin{5000};
+constexpr std::chrono::minutes kOperationTime{10};
 // Certificates hold from five minutes before they were made.
 constexpr std::int64_t kMostClockSeconds = 120;
 
@@ -221,14 +222,31 @@ base::Result<std::uint64_t> add_member(const MasterHost& host, const JoinOptions
     }
 }
 
+// An operation plans with the members that it finds, and would leave this one with revoked keys or
+// replaced data. Null if the datastore is full: no operation can begin then.
+base::Result<std::unique_ptr<ClusterLock>> lock_for_join(const MasterHost& host,
+                                                         const Target& store) {
+    const auto deadline = std::chrono::steady_clock::now() + kOperationTime;
+    for (;;) {
+        auto lock = ClusterLock::acquire(host, "coxctl join", &store);
+        if (lock || std::chrono::steady_clock::now() > deadline) return lock;
+        if (lock.error().code == base::Code::kResourceExhausted) return {nullptr};
+        if (lock.error().code != base::Code::kAborted) return lock;
+        say("{}", lock.error().message);
+    }
+}
+
 // To the cluster: by its name, and with a vote unless it is a standby.
-base::Status wait_until_known(const Target& store, std::uint64_t id, bool standby) {
+base::Status wait_until_known(const MasterHost& host, const Target& store, std::uint64_t id) {
+    const bool standby = host.is_standby();
     const auto until = std::chrono::steady_clock::now() + kReadyTimeout;
     for (;;) {
         const auto list = members_of(store);
         if (list)
             for (const auto& m : list->members())
                 if (m.id() == id && (standby || !m.islearner()) && !m.name().empty()) return {};
+        // It returns the end of the log.
+        if (!has_systemd() && !host.runs()) return host.wait_ready(base::Millis(0));
         if (std::chrono::steady_clock::now() > until)
             return base::unavailable(
                 "this node is running but is still a learner; check coxctl member list for its "
@@ -283,10 +301,18 @@ base::Status join_host(const JoinOptions& options) {
     if (done && options.check) done = options.check(host, {api, host.api_tls()});
     if (!done) return (void)host.forget(), done;
     TRY(const Target store, host_target(host, answer.stores));
-    const auto id = add_member(host, options, store);
-    if (!id) return (void)host.forget(), id.error();
+    auto lock = lock_for_join(host, store);
+    // The keys may have been revoked meanwhile.
+    const auto keys = lock ? stored_keyring(host, answer.stores, store.timeout) : lock.error();
+    const auto id = keys ? add_member(host, options, store)
+                         : keys.error().with_context(
+                               "this host has not joined (after coxctl revoke, use a new token)");
+    if (!id) {
+        lock = nullptr;  // while this host has its certificates
+        return (void)host.forget(), id.error();
+    }
     TRY_VOID(host.start());
-    TRY_VOID(wait_until_known(store, *id, options.standby));
+    TRY_VOID(wait_until_known(host, store, *id));
     // As its files have it now, which tell where the masters are.
     TRY(const MasterHost made, MasterHost::open(host.files().directory()));
     TRY_VOID(options.standby ? wait_until_it_follows(made, kReadyTimeout)

@@ -4,6 +4,7 @@
 #include <thread>
 
 #include "base/loop.h"
+#include "hosts/lifecycle/progress.h"
 
 namespace tools {
 
@@ -17,6 +18,21 @@ auto retry_for(base::Millis patience, const Attempt& attempt) {
         if (result || std::chrono::steady_clock::now() > deadline) return result;
         std::this_thread::sleep_for(base::Millis(100));
     }
+}
+
+// The same for a wait that may take minutes: it prints the error every ten seconds.
+template <class Attempt>
+auto retry_verbosely(base::Millis patience, const Attempt& attempt) {
+    auto last = std::chrono::steady_clock::now();
+    return retry_for(patience, [&] {
+        auto result = attempt();
+        const auto now = std::chrono::steady_clock::now();
+        if (!result && now > last + std::chrono::seconds(10)) {
+            say("waiting: {}", result.error().message);
+            last = now;
+        }
+        return result;
+    });
 }
 
 // Returns false soon after `stop` is requested.

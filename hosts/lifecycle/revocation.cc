@@ -39,7 +39,8 @@ struct MemberKeyring {
 
 // From the member itself: the holder of a lost node's disk can still write to the datastore.
 base::Result<MemberKeyring> query_member(const MasterHost& host, const pb::Member& member) {
-    base::Result<net::Response> page = base::unavailable("it has not started");
+    base::Result<net::Response> page =
+        base::unavailable(fmt::format("{:x} has never started", member.id()));
     if (!member.clienturls().empty())
         page =
             http_call(member.clienturls(0) + "/metrics", host.tls().client(), base::Millis(5000));
@@ -93,7 +94,7 @@ class KeyringChange {
         };
         TRY(auto keyring, change_keyring(host_, numbered, new_cluster_key));
         for (const auto& known : members_) {
-            const auto applied = retry_for(kApplyTimeout, [&]() -> base::Status {
+            const auto applied = retry_verbosely(kApplyTimeout, [&]() -> base::Status {
                 TRY(const auto now, query_member(host_, known.member));
                 if (now.serial >= keyring.serial) return {};
                 return base::unavailable("see the log of member " + known.member.name());
@@ -156,11 +157,11 @@ base::Status run_revocation(const MasterHost& host, JointChange change,
                             const std::function<base::Status(const KeyringChange&)>& commit) {
     TRY_VOID(host.check_not_standby());
     std::unique_ptr<KeyringChange> members;
-    TRY(const std::string digest, cluster_key_digest(host));
-    change.record = std::vector{digest};
-    std::ranges::copy(lost, std::back_inserter(*change.record));
     change.restarts_members = true;
     change.plan = [&, own = change.plan]() -> base::Result<std::string> {
+        TRY(const std::string digest, cluster_key_digest(host));
+        change.record = std::vector{digest};
+        std::ranges::copy(lost, std::back_inserter(*change.record));
         TRY(const auto found, KeyringChange::begin(host, true, lost));
         members = std::make_unique<KeyringChange>(found);
         TRY(const std::string text, own());

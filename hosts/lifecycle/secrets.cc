@@ -115,12 +115,13 @@ base::Status run_secrets_change(const std::string& directory, SecretsChange chan
 base::Status run_secrets_command(const std::string& directory, const std::string& verb,
                                  const RollingOptions& options) {
     TRY(const MasterHost host, MasterHost::open(directory));
-    TRY(const SecretsCluster cluster, open_secrets_cluster(directory));
+    TRY_VOID(host.check_not_standby());
     const SecretsChange kind = verb == "disable"  ? SecretsChange::kDisable
                                : verb == "rotate" ? SecretsChange::kRotate
                                                   : SecretsChange::kEnable;
     JointChange change{kSecretsCommand, std::vector{verb}};
     change.plan = [&]() -> base::Result<std::string> {
+        TRY(const SecretsCluster cluster, open_secrets_cluster(directory));
         TRY(const hosts::SecretKeys keys, read_secret_keys(cluster));
         TRY_VOID(check_secrets_change(cluster, kind, keys.mode));
         const bool keeps_key =

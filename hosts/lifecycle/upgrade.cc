@@ -90,7 +90,7 @@ class Upgrade final : public RollingChange {
         if (std::system(script.c_str()) != 0)
             return base::unavailable("the command failed for " + node.name);
         const auto deadline = std::chrono::steady_clock::now() + options_.timeout;
-        TRY_VOID(retry_for(options_.timeout, [&]() -> base::Status {
+        TRY_VOID(retry_verbosely(options_.timeout, [&]() -> base::Status {
             TRY(const std::string version, running_version(host_, node));
             if (version == wanted.version) return {};
             return base::unavailable(

@@ -8,6 +8,7 @@ import re
 import signal
 import socket
 import sys
+from unittest import mock
 
 from harness import contains, equal, eventually, free_port, main
 from host_cluster import ROOT, Node, replaced, start
@@ -107,6 +108,10 @@ def a_node_that_missed_a_change_catches_up_before_it_serves() -> None:
     equal((c.flag("audit-log-path"), c.flag("snapshot-s3-keep")), ("-", "9"))
     a.is_healthy()
     b.fails("config", "apply", stale, reason="would overwrite version")
+    stale.rename(spec)
+    a.coxctl("config", "apply", "--dry-run", spec)
+    with mock.patch.dict(a.env, SUDO_USER="another-operator"):
+        a.fails("config", "apply", "--dry-run", spec, reason="would overwrite version")
     for text in "vip: 10.0.0.9", "event-tll: 1h":
         with replaced(c.dir / "overrides.yaml", text):
             c.fails("restart", reason="overrides.yaml:")

@@ -105,9 +105,12 @@ def writes_after_an_interruption_are_saved_too() -> None:
     for node in a, b:
         (node.state / "hidden").rename(node.state / "data/restore.staged")
     eventually("the old members serve", lambda: a.kubectl("create", "configmap", "written-meanwhile"))
+    name = "--add-name=added-meanwhile.test"
+    eventually("they change the keyring", lambda: a.coxctl("certs", "renew", name), 60)
     other = next(b.state.glob("before-restore-*.db"))
     output = a.fails(*RESTORE, other, reason="that restore was of another snapshot")
     contains(a.kubectl("get", "configmap", "written-meanwhile", check=False)[1], "NotFound")
+    contains(c.coxctl("certs", "renew", "--authority", "--dry-run"), "added-meanwhile.test")
     a.coxctl(*RESTORE, re.search("saved the current data in (.*)", output)[1])
     a.kubectl("get", "configmap", "written-meanwhile")
 

@@ -343,14 +343,14 @@ base::Status leave() {
                                            : MasterHost::open(flags.host.directory));
     base::Result<std::unique_ptr<ClusterLock>> lock = nullptr;
     if (!flags.force) {
-        const auto members = print_checkup(flags.host.directory, "before this node leaves");
-        if (const std::string hazard = stop_hazard(members, host.name());
-            !hazard.empty() && !has_quorum_without(members, host.name(), true))
-            return base::Error(base::Code::kFailedPrecondition, hazard);
         TRY_VOID(leave_store(host, true));
         // The lock is a write, and a node can also leave while the quota is full.
         if (!flags.dry_run) lock = ClusterLock::acquire(host, "coxctl leave");
         if (!lock && lock.error().code == base::Code::kAborted) return lock.error();
+        const auto members = print_checkup(flags.host.directory, "before this node leaves");
+        if (const std::string hazard = stop_hazard(members, host.name());
+            !hazard.empty() && !has_quorum_without(members, host.name(), true))
+            return base::Error(base::Code::kFailedPrecondition, hazard);
     }
     TRY_VOID(on_worker("remove", leave_worker));
     if (flags.dry_run) {

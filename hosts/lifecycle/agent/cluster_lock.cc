@@ -28,8 +28,9 @@ pb::TxnRequest if_held_by(const std::string& holder) {
 }  // namespace
 
 base::Result<std::unique_ptr<ClusterLock>> ClusterLock::acquire(const MasterHost& host,
-                                                                const std::string& command) {
-    TRY(Target store, voters_target(host, base::Millis(5000)));
+                                                                const std::string& command,
+                                                                const Target* members) {
+    TRY(Target store, members != nullptr ? *members : voters_target(host, base::Millis(5000)));
     // The TTL is three call timeouts, and those follow the time of one write.
     pb::LeaseGrantRequest sample;
     sample.set_ttl(1);
@@ -37,13 +38,17 @@ base::Result<std::unique_ptr<ClusterLock>> ClusterLock::acquire(const MasterHost
     const auto wrote =
         call_at<pb::LeaseGrantResponse>(store, "/etcdserverpb.Lease/LeaseGrant", sample);
     if (!wrote && kvstore::errors::is(wrote.error(), kvstore::errors::no_space()))
-        return wrote.error().with_context(
-            "first raise quota-backend-bytes with coxctl config apply");
+        return base::Error(
+            base::Code::kResourceExhausted,
+            "the quota or a disk is full, see coxctl doctor: " + wrote.error().message);
     const auto took = std::chrono::ceil<base::Millis>(std::chrono::steady_clock::now() - began);
     store.timeout = std::max<base::Millis>(kLockTtl / 3, wrote ? 4 * took : base::Millis(0));
     std::unique_ptr<ClusterLock> lock(
         new ClusterLock(store, fmt::format("{} (pid {} on {})", command, ::getpid(), host.name())));
-    TRY_VOID(retry_for(6 * store.timeout, [&] { return lock->renew(); }));
+    if (const auto taken = retry_for(6 * store.timeout, [&] { return lock->renew(); }); !taken)
+        return taken.error().code == base::Code::kAborted
+                   ? taken.error()
+                   : taken.error().with_context("cannot write to the datastore, see coxctl doctor");
     lock->renewer_ = std::jthread([self = lock.get()](const std::stop_token& stop) {
         while (sleep_unless_stopped(kLockTtl / 6, stop))
             (void)self->renew();

@@ -15,8 +15,11 @@ inline constexpr const char* kLockKey = "/coxswain/lock";
 class ClusterLock {
   public:
     // Needs a quorum. Waits for a dead holder's lease, and then fails with the holder's `command`.
+    // That error is Aborted. ResourceExhausted if the datastore is full. `members` is for a host
+    // that is not one of them yet.
     static base::Result<std::unique_ptr<ClusterLock>> acquire(const MasterHost& host,
-                                                              const std::string& command);
+                                                              const std::string& command,
+                                                              const Target* members = nullptr);
     ~ClusterLock();
     ClusterLock(const ClusterLock&) = delete;
     ClusterLock& operator=(const ClusterLock&) = delete;

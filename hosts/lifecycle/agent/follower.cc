@@ -68,6 +68,9 @@ bool SpecFollower::follow(const std::string& sealed, bool is_locked) {
 }
 
 base::Result<bool> SpecFollower::step(const hosts::Keyring& keyring, bool is_locked) {
+    // The Keeper is about to store this node's.
+    const auto own = host_.files().open_keyring();
+    if (own && own->is_newer_than(keyring)) return false;
     TRY(const StoredSpec stored, StoredSpec::from(keyring));
     const FollowInput in{.config = running_,
                          .applied = applied_,
@@ -85,9 +88,9 @@ base::Result<bool> SpecFollower::step(const hosts::Keyring& keyring, bool is_loc
     }
     if (!may_serve_) {
         // The Keeper is about to write the revocations that this node has missed.
-        TRY(const hosts::Keyring own, host_.files().open_keyring());
+        TRY_VOID(own);
         TRY(const std::string revoked, base::read_file(host_.files().revoked()));
-        if (own.serial < keyring.serial || revoked != own.revoked.encode()) return false;
+        if (own->serial < keyring.serial || revoked != own->revoked.encode()) return false;
         may_serve_ = true;
     }
     if (next == FollowStep::kKeep || !has_started_) return false;

@@ -50,6 +50,7 @@ class InPlaceRestore {
         saved_on_ = host_.name();
         JointChange change{kRestoreCommand, {{id_, saved_, saved_on_}}, true};
         change.plan = [&]() -> base::Result<std::string> {
+            TRY_VOID(look());
             TRY_VOID(check_snapshot(summary));
             say("the snapshot has {} keys as of revision {}", summary.keys, summary.revision);
             return fmt::format(
@@ -96,6 +97,7 @@ class InPlaceRestore {
   private:
     base::Status look() {
         const auto found = retry_for(base::Millis(5000), [this]() -> base::Status {
+            reports_.clear();
             TRY(nodes_, list_nodes(host_, host_.client_url(), base::Millis(2000)));
             for (const auto& node : nodes_) {
                 TRY(reports_[node.name], ask_node<NodeReport>(host_, node, "report"));
@@ -294,13 +296,13 @@ class InPlaceRestore {
             if (!outcome) break;
             const std::string before =
                 had_committed(node, id) ? "" : reports_.at(node.name).process;
-            const auto ready = retry_for(std::chrono::minutes(5),
-                                         [&] { return report_after_restart(host_, node, before); });
+            const auto ready = retry_verbosely(
+                std::chrono::minutes(5), [&] { return report_after_restart(host_, node, before); });
             if (!ready) outcome = ready.error();
         }
         if (!outcome)
             return outcome.error().with_context(
-                "the restore is incomplete; start that member and run coxctl rollout resume");
+                "the restore is incomplete; repair that member and run coxctl rollout resume");
         (void)std::remove(old_record().c_str());
         say("restored: all members are ready");
         return {};

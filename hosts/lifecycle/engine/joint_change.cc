@@ -39,8 +39,11 @@ class JointOperation final : public RollingChange {
     }
 
     base::Status finish(bool /*commits*/) override {
-        TRY_VOID(change_.commit());
-        if (change_.record) TRY_VOID(drop_record(host_, change_.command));
+        base::Status done = change_.commit();
+        if (done && change_.record) done = drop_record(host_, change_.command);
+        if (!done)
+            return change_.record ? done.error().with_context("it is unfinished, see coxctl doctor")
+                                  : done;
         if (!change_.restarts_members) return {};
         const auto gate =
             wait_until_healthy(std::chrono::steady_clock::now() + options_.timeout, true);

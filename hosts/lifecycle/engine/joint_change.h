@@ -13,7 +13,8 @@ struct JointChange {
     // What `coxctl rollout resume` needs. None for a single transaction, which needs no record.
     std::optional<std::vector<std::string>> record;
     bool restarts_members = false;  // then it ends with the health gate
-    // Checks the preconditions, and returns the lines of --dry-run.
+    // Checks the preconditions, and returns the lines of --dry-run. It runs with the lock held, so
+    // read the cluster's state here: another operation may have run since the command began.
     std::function<base::Result<std::string>()> plan;
     // Optional. If it fails, it has changed nothing.
     std::function<base::Status()> prepare;

@@ -50,22 +50,24 @@ base::Status change_stored_spec(const MasterHost& host,
         move_api_name(setting_of(before, "vip"), setting_of(stored.spec, "vip"), &keyring->names);
         return {};
     };
-    TRY_VOID(retry_for(RollingChange::kMaxCheckTime, [&] { return change_keyring(host, edit); }));
-    return {};
+    const auto done =
+        retry_for(RollingChange::kMaxCheckTime, [&] { return change_keyring(host, edit); });
+    return done ? base::Status() : done.error().with_context("cannot record the operation");
 }
 
 base::Status RollingChange::run(const std::string& command, const RollingOptions& options) {
-    if (!options.dry_run) {
-        TRY(lock_, ClusterLock::acquire(host_, command));
-    }
-    const auto members = check(options);
+    const auto members = check(command, options);
     if (!members) return members.error().with_context("nothing was changed");
     if (options.dry_run) return {};
     survive_hangup();
     return run_operation(*this, *members);
 }
 
-base::Result<std::vector<MemberState>> RollingChange::check(const RollingOptions& options) {
+base::Result<std::vector<MemberState>> RollingChange::check(const std::string& command,
+                                                            const RollingOptions& options) {
+    if (!options.dry_run) {
+        TRY(lock_, ClusterLock::acquire(host_, command));
+    }
     const Facts facts = gather_facts(host_, {kMaxCheckTime, true});
     TRY_VOID(check_preconditions(diagnose(facts).findings));
     TRY(std::vector<std::string> hazards, plan(facts));
@@ -116,7 +118,9 @@ base::Status RollingChange::renew_lock() {
         renewed = lock_->renew();
         return renewed || renewed.error().code == base::Code::kAborted;
     });
-    return renewed;
+    return renewed ? renewed
+                   : renewed.error().with_context(
+                         "it has lost its lock and is unfinished, see coxctl doctor");
 }
 
 base::Status RollingChange::wait_until_healthy(base::SteadyTime deadline, bool members_only) const {

@@ -49,7 +49,8 @@ class RollingChange : public Operation {
     std::set<std::string> ignored_checks_;  // those that the change itself is expected to fail
 
   private:
-    base::Result<std::vector<MemberState>> check(const RollingOptions& options);
+    base::Result<std::vector<MemberState>> check(const std::string& command,
+                                                 const RollingOptions& options);
     base::Status check_preconditions(const std::vector<Finding>& findings) const;
     base::Status note_existing_faults(const std::vector<MemberState>& members);
     base::Status renew_lock() override;

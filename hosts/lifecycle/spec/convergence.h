@@ -13,7 +13,7 @@ namespace tools {
 struct RolloutRecord {
     std::string id;       // empty: there is none. A rollout that replaces another keeps its ID
     std::string command;  // for people
-    std::string source;   // NODE:PATH of the operator's file
+    std::string source;   // NODE:PATH of the file, and its operator
     Spec to;
     bool resets_overrides = false;
     bool restarts_all = false;

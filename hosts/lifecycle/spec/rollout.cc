@@ -48,6 +48,11 @@ base::Status read_wanted(const MasterHost& host, const RolloutOptions& options, 
     in->wanted.source +=
         ":" + net::percent_encode(std::filesystem::absolute(options.file).string());
     boost::replace_all(in->wanted.source, "%2F", "/");
+    // Two operators may copy their files to the same path.
+    for (const char* variable : {"SUDO_USER", "SSH_CLIENT"})
+        if (const char* value = std::getenv(variable))
+            in->wanted.source +=
+                " by " + net::percent_encode(std::string(value, std::strcspn(value, " ")));
     // A file may be edited and applied again. Two uses of a pipe have nothing in common.
     if (options.file.starts_with("/dev/") || options.file.starts_with("/proc/"))
         in->wanted.source += " " + in->wanted.id;
@@ -216,8 +221,9 @@ class Rollout final : public RollingChange {
         if (report->trial.active) {
             TRY_VOID(call_node(host_, node, "config-revert",
                                json::object{{"reason", "the node did not become healthy"}}));
-            TRY_VOID(retry_for(options_.timeout + kConfirmationTime,
-                               [&] { return report_after_restart(host_, node, report->process); }));
+            TRY_VOID(retry_verbosely(options_.timeout + kConfirmationTime, [&] {
+                return report_after_restart(host_, node, report->process);
+            }));
         }
         TRY(const auto now, ask_node<NodeConfig>(host_, node, "config-read"));
         TRY(const std::string back, rolled_back(plan_.nodes.at(name), now));
@@ -247,7 +253,7 @@ class Rollout final : public RollingChange {
                                         {"patience", (patience + kConfirmationTime).count()}}));
         // An API server does not become ready while it cannot write.
         const bool needs_api = change.rollout != AppliedSpec::kUnrecorded;
-        TRY(NodeReport report, retry_for(options_.timeout, [&] {
+        TRY(NodeReport report, retry_verbosely(options_.timeout, [&] {
                 return report_after_restart(host_, node, before.process, needs_api);
             }));
         if (report.trial.failure.empty()) return report;
