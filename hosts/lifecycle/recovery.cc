@@ -99,6 +99,7 @@ base::Status check_quorum_is_lost(const MasterHost& host, const std::set<std::st
 }
 
 base::Result<kvstore::Salvaged> salvage_data(const MasterHost& host) {
+    TRY_VOID(install_committed_restore(host.data_dir()));  // of an interrupted run
     TRY(const std::string text, base::read_file(host.data_dir() + "/identity"));
     TRY(const Identity identity, decode_identity(text));
     TRY(const auto ours, base::PlaceInUse::claim(host.data_dir()));
@@ -110,18 +111,19 @@ base::Result<kvstore::Salvaged> salvage_data(const MasterHost& host) {
     return kvstore::salvage(options);
 }
 
+// The old files stay in place until the new ones are complete, so an interruption loses nothing.
 base::Status replace_data(const MasterHost& host, const kvstore::Salvaged& kept) {
     const std::string old = host.data_dir() + "-" + now_text();
-    if (::rename(host.data_dir().c_str(), old.c_str()) != 0)
-        // A mount point cannot be moved, and `kept` has its content.
-        return errno == EBUSY ? make_data(host, kept.file)
-                              : base::errno_error(errno, "rename " + host.data_dir());
-    if (auto made = make_data(host, kept.file); !made) {
-        (void)::rename(old.c_str(), host.data_dir().c_str());
-        return made;
-    }
-    say("moved the old data to {}; delete it once the cluster is healthy", old);
-    return {};
+    // That fails for a mount point, whose content `kept` has.
+    std::error_code not_linked, ignored;
+    fs::copy(host.data_dir() + "/.", old,
+             fs::copy_options::recursive | fs::copy_options::create_hard_links, not_linked);
+    base::Status made = make_data(host, kept.file);
+    if (made && !not_linked)
+        say("moved the old data to {}; delete it once the cluster is healthy", old);
+    else if (not_linked != std::errc::file_exists)
+        fs::remove_all(old, ignored);
+    return made;
 }
 
 // A restore drill must not take the VIP from the running cluster.

@@ -104,7 +104,10 @@ base::Result<Identity> join_as_host(IdentityOptions config) {
     LOG_WARN("store", "{}; fetching the data from the other members", empty);
     config.join.insert(config.join.begin(), known->client_urls.begin(), known->client_urls.end());
     auto identity = join(config);
-    if (!identity) return identity.error().with_context(empty);
+    if (!identity)
+        return identity.error().with_context(
+            empty + ", and only a quorum of the other members can refill it. Start them; if too "
+                    "many are lost, run coxctl recover on one that has its data");
     if (identity->cluster == known->cluster) return identity;
     return base::Error(
         base::Code::kFailedPrecondition,
