@@ -11,7 +11,7 @@ hosts_dep = declare_dependency(link_with: hosts_lib, dependencies: [upstream_fla
 sources = files(
   'lifecycle/credentials.cc', 'lifecycle/host_api.cc', 'lifecycle/revocation.cc', 'lifecycle/self_restart.cc',
   'lifecycle/child_process.cc', 'lifecycle/cluster.cc', 'lifecycle/config_lines.cc', 'lifecycle/daemon.cc', 'lifecycle/haproxy.cc',
-  'lifecycle/host_store.cc', 'lifecycle/http_call.cc', 'lifecycle/join_host.cc', 'lifecycle/master_host.cc', 'lifecycle/member_warning.cc', 'lifecycle/node_token.cc',
+  'lifecycle/host_store.cc', 'lifecycle/http_call.cc', 'lifecycle/join_host.cc', 'lifecycle/master_host.cc', 'lifecycle/master_service.cc', 'lifecycle/member_warning.cc', 'lifecycle/node_token.cc',
   'lifecycle/own_address.cc', 'lifecycle/recovery.cc', 'lifecycle/role_channel.cc', 'lifecycle/runbook.cc', 'lifecycle/standby.cc', 'lifecycle/systemd_notify.cc',
   'lifecycle/systemd_unit.cc', 'lifecycle/role_serving.cc', 'lifecycle/role_supervisor.cc', 'lifecycle/secret_rotation.cc', 'lifecycle/secrets.cc', 'lifecycle/settings.cc', 'lifecycle/wake_clients.cc',
   'lifecycle/config_check.cc', 'lifecycle/cluster_relocation.cc', 'lifecycle/manifests.cc', 'lifecycle/local/owned.cc',
