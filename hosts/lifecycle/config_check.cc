@@ -36,7 +36,9 @@ base::Result<std::string> ask_server(const char* kind, const std::string& file,
     while (const std::size_t size = std::fread(buffer.data(), 1, buffer.size(), output))
         reason.append(buffer.data(), size);
     if (::pclose(output) == 0) return reason;
-    if (reason.empty()) return base::unavailable(command + " failed");
+    if (reason.empty())
+        return base::unavailable(server_program() +
+                                 " has crashed, or does not run; reinstall it if it is damaged");
     return base::invalid_argument(reason);
 }
 

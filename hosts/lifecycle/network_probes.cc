@@ -21,6 +21,15 @@ using namespace std::string_literals;
 
 namespace {
 
+// EINPROGRESS after the timeout.
+int connect_error(const addrinfo* to, base::Millis timeout) {
+    const int fd = ::socket(to->ai_family, SOCK_STREAM | SOCK_CLOEXEC, 0);
+    const absl::Cleanup close = [fd] { ::close(fd); };
+    const timeval limit{timeout.count() / 1000, timeout.count() % 1000 * 1000 + 1};
+    ::setsockopt(fd, SOL_SOCKET, SO_SNDTIMEO, &limit, sizeof limit);
+    return ::connect(fd, to->ai_addr, to->ai_addrlen) == 0 ? 0 : errno;
+}
+
 std::string probe_port(const std::string& address, base::Millis timeout) {
     const auto endpoint = net::Endpoint::parse(address);
     if (!endpoint) return endpoint.error().message;
@@ -29,14 +38,20 @@ std::string probe_port(const std::string& address, base::Millis timeout) {
                                         std::to_string(endpoint->port).c_str(), &hints, &found))
         return ::gai_strerror(error);
     const absl::Cleanup free_list = [found] { ::freeaddrinfo(found); };
-    const timeval limit{timeout.count() / 1000, timeout.count() % 1000 * 1000 + 1};
+    // TCP takes a second to repeat a lost packet, so more attempts begin while the first waits.
+    constexpr int kSteps = 6;
     int error = 0;
     for (const addrinfo* one = found; one != nullptr && error != EINPROGRESS; one = one->ai_next) {
-        const int fd = ::socket(one->ai_family, SOCK_STREAM | SOCK_CLOEXEC, 0);
-        const absl::Cleanup close = [fd] { ::close(fd); };
-        ::setsockopt(fd, SOL_SOCKET, SO_SNDTIMEO, &limit, sizeof limit);
-        if (::connect(fd, one->ai_addr, one->ai_addrlen) == 0) return kPortOpen;
-        error = errno;
+        auto first = std::async(std::launch::async, connect_error, one, timeout);
+        std::vector<std::future<int>> later;
+        for (int left = kSteps - 1;
+             left > 0 && first.wait_for(timeout / kSteps) == std::future_status::timeout; --left)
+            later.push_back(
+                std::async(std::launch::async, connect_error, one, timeout * left / kSteps));
+        error = first.get();
+        if (error == 0) return kPortOpen;
+        for (auto& attempt : later)
+            if (attempt.get() == 0) return kPortLossy;
     }
     return std::generic_category().message(error == EINPROGRESS ? ETIMEDOUT : error);
 }

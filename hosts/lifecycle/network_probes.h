@@ -12,8 +12,14 @@ namespace tools {
 
 inline constexpr const char* kPortOpen = "open";
 inline constexpr const char* kPortClosed = "Connection refused";
+inline constexpr const char* kPortLossy = "packet loss";  // only a later attempt has connected
 
-// Connects to each HOST:PORT concurrently, and sends nothing. Each value is kPortOpen or an error.
+inline bool is_reachable(const std::string& state) {
+    return state == kPortOpen || state == kPortLossy;
+}
+
+// Connects to each HOST:PORT concurrently, and sends nothing. Each value is one of the above, or
+// another error.
 std::map<std::string, std::string> probe_ports(const std::vector<std::string>& addresses,
                                                base::Millis timeout);
 

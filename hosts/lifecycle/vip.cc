@@ -3,6 +3,7 @@
 #include <absl/cleanup/cleanup.h>
 #include <arpa/inet.h>
 #include <ifaddrs.h>
+#include <sys/stat.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -129,6 +130,7 @@ class BalancerProcess {
         if (std::error_code ec; fs::file_size(daemon().log(), ec) > kMaxLogBytes)
             fs::resize_file(daemon().log(), 0, ec);
         if (pid != 0) return {};
+        ::chmod(path("config").c_str(), 0600);  // keepalived rejects an executable one
         command.insert(command.end(), {"-f", path("config")});
         TRY_VOID(daemon().start(std::move(command)));
         return base::unavailable(name_ + " is not running yet; see " + daemon().log());

@@ -46,6 +46,10 @@ TEST(Doctor, EachFaultHasOneFinding) {
     expect_findings("warning boot", [](auto& b) { b.report->starts_at_boot = false; });
     expect_findings("error vrrp", [](auto& b) { b.report->holds_vip = true; });
     expect_findings("error link", [](auto& b) { b.links = TextByName{{"c:2380", "timeout"}}; });
+    expect_findings("error link", [](auto& b) {
+        b.links = TextByName{{"c:2380", "x"}, {"c:2379", "x"}, {"c:6443", "x"}};
+    });
+    expect_findings("warning loss", [](auto& b) { b.links = TextByName{{"c:2380", kPortLossy}}; });
     expect_findings("warning redundancy", [](auto& b) { b.node.is_learner = true; });
     expect_findings("error hash", [](auto& b) { b.hash->hash = 2; });
     expect_findings("error cluster", [](auto& b) { b.status->cluster = "2"; });
@@ -86,6 +90,20 @@ TEST(Doctor, RecoveryIsNoCureWhileEnoughHostsExist) {
         const std::string text = findings_text(diagnose(facts).findings);
         EXPECT_EQ(text.find("coxctl recover") != text.npos, state == "timeout") << text;
     }
+}
+
+TEST(Doctor, AStartComesAfterTheCuresThatItsQuorumNeeds) {
+    Facts facts = healthy_facts();
+    for (MemberFacts& m : facts.members) {
+        m.quorum = base::unavailable("x");
+        if (m.name != "c") m.metrics = base::unavailable("x");
+        m.ports = TextByName{{m.client, m.name == "a" ? kPortClosed : "timeout"}};
+        m.report->disk.free = 0;
+    }
+    std::string order;
+    for (const Finding& f : diagnose(facts).findings)
+        order += f.check + " " + f.subject + ";";
+    EXPECT_EQ(order, "member b;disk c;quorum ;member a;");
 }
 
 TEST(Doctor, RecoveryStartsFromTheMostRecentSurvivor) {

@@ -4,6 +4,7 @@
 #include <boost/json.hpp>
 
 #include "base/duration.h"
+#include "base/file.h"
 #include "hosts/lifecycle/addons.h"
 #include "hosts/lifecycle/backup/restore_in_place.h"
 #include "hosts/lifecycle/doctor/doctor.h"
@@ -31,10 +32,20 @@ struct OperationFlags {
     AddonOptions addons;
 };
 
+// Without them, every member would seem unreachable.
+base::Status check_own_certificates(const hosts::HostFiles& files) {
+    for (const std::string& file : {files.authority(), files.master()})
+        if (!net::parse_certificate(base::read_file(file).value_or("")))
+            return base::data_loss(file +
+                                   " has no readable certificate; coxctl certs renew replaces it");
+    return {};
+}
+
 base::Status run_doctor(const OperationFlags& given, int* exit_code) {
     const auto host = MasterHost::open(given.directory);
+    const base::Status usable = host ? check_own_certificates(host->files()) : host.error();
     Facts facts =
-        host ? gather_facts(*host, given.doctor) : Facts{.host_error = host.error().message};
+        usable ? gather_facts(*host, given.doctor) : Facts{.host_error = usable.error().message};
     if (has_worker(given.directory)) {
         facts.is_only_worker = !host && host.error().code == base::Code::kNotFound;
         for (const std::string& line : worker_problems())

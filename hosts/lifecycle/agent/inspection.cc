@@ -121,6 +121,20 @@ base::Status check_restorable(const MasterHost& host, const std::string& snapsho
     return base::invalid_argument("it needs an earlier cluster.key");
 }
 
+std::vector<std::string> exposed_files(const hosts::HostFiles& files) {
+    const auto allows = [](const std::string& path, unsigned bits) {
+        struct stat info {};
+        return ::stat(path.c_str(), &info) == 0 && (info.st_mode & bits) != 0;
+    };
+    std::vector<std::string> out;
+    for (const std::string& file :
+         {files.path("cluster.key"), files.path("node.key"), files.master(), files.kubelet_client(),
+          files.accounts(), files.kubeconfig()})
+        if (allows(files.directory(), S_IXOTH) && allows(file, S_IROTH | S_IWOTH))
+            out.push_back(file);
+    return out;
+}
+
 DiskReport disk_report(const std::string& path) {
     constexpr unsigned kMinFreeInodes = 100;
     const base::DiskSpace space = base::disk_space(path);
@@ -177,7 +191,8 @@ NodeResult report_node(const RunningNode& node, const json::value& /*request*/) 
         .restore = restore_state(node.host.data_dir()),
         .vip = vip.empty() ? "" : vip_problem(node.host),
         .holds_vip = !vip.empty() && may_be_own(hosts::canonical_ip(vip)),
-        .starts_at_boot = !has_service_manager() || node.host.starts_at_boot(!vip.empty())};
+        .starts_at_boot = !has_service_manager() || node.host.starts_at_boot(!vip.empty()),
+        .exposed = exposed_files(node.host.files())};
     TRY(out.settings, comparable_settings(node));
     for (const auto& [key, values] : node.overrides)
         out.overrides.push_back(key);

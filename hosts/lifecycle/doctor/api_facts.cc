@@ -164,6 +164,7 @@ base::Result<Kubelets> ApiProber::kubelets() const {
                     (string_at(condition, "/status") == "True" ? out.ready : out.not_ready)
                         .push_back(name);
             if (out.ready.empty() || out.ready.back() != name) continue;
+            out.cordoned += int(value_at(node, "/spec/unschedulable") == true);
             out.own += object_at(node, "/metadata/labels").count(api::kWorkerLabel);
             std::istringstream lines(
                 string_at(node, std::string("/metadata/annotations/") + api::kWorkerProblems));

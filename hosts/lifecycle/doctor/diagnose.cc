@@ -12,6 +12,10 @@ namespace tools {
 namespace {
 
 constexpr double kMaxLagEntries = 10'000;
+constexpr const char* kLossCure =
+    "Repair the network; ping and ip -s link show where it loses packets.";
+constexpr const char* kRouteCure =
+    "Check the routes in both directions with ip route get, and the firewalls.";
 
 // Empty if that address was not probed.
 std::string port_state(const Fact<TextByName>& probes, const std::string& address) {
@@ -20,12 +24,22 @@ std::string port_state(const Fact<TextByName>& probes, const std::string& addres
 
 bool is_blocked(const MemberFacts& from, const std::string& address) {
     const std::string state = port_state(from.links, address);
-    return !state.empty() && state != kPortOpen;
+    return !state.empty() && !is_reachable(state);
+}
+
+bool is_cut_off(const MemberFacts& from, const MemberFacts& to) {
+    return is_blocked(from, to.peer) && is_blocked(from, to.client) &&
+           !is_reachable(port_state(from.links, to.api));
 }
 
 bool is_running(const MemberFacts& m) {
-    return m.metrics || port_state(m.ports, m.peer) == kPortOpen ||
-           port_state(m.ports, m.client) == kPortOpen || port_state(m.ports, m.api) == kPortOpen;
+    return m.metrics || (m.ports && std::ranges::any_of(*m.ports, [](auto& port) {
+                             return is_reachable(port.second);
+                         }));
+}
+
+bool runs_with_data(const MemberFacts& m) {
+    return m.metrics ? member_repair(*m.metrics).empty() : is_running(m);
 }
 
 // Its host is up.
@@ -37,17 +51,40 @@ struct MemberChecks : Checks {
     const bool has_quorum =
         std::ranges::any_of(facts.members, [](auto& m) { return bool(m.quorum); });
     std::set<std::string> alarms;
+    std::set<std::string> lossy;  // such as "from a to b"
 
     void run() {
+        check_loss();
         for (const MemberFacts& m : facts.members)
-            m.metrics ? check_links_to(m) : check_silent(m);
-        check_quorum();
+            if (!is_stopped(m)) m.metrics ? check_links_to(m) : check_silent(m);
         for (const MemberFacts& m : facts.members) {
             if (!m.metrics) continue;
             check_serves(m);
             if (has(m.status, "the datastore of " + m.name)) check_datastore(m.name, *m.status);
         }
         check_agreement();
+        diagnose_hosts(*this);
+        // Last, because coxctl start waits for a quorum, which the other faults may prevent.
+        check_quorum();
+        for (const MemberFacts& m : facts.members)
+            if (is_stopped(m)) check_silent(m);
+    }
+
+    void check_loss() {
+        const auto look = [&](const std::string& from, const Fact<TextByName>& probes) {
+            for (const MemberFacts& to : facts.members)
+                // Not HAProxy's peer port, whose short accept queue drops connections.
+                for (const auto& address : {to.peer, to.client, to.api, to.proxy})
+                    if (port_state(probes, address) == kPortLossy)
+                        lossy.insert(fmt::format("from {} to {}", from, to.name));
+        };
+        for (const MemberFacts& m : facts.members) {
+            look(m.name, m.links);
+            look("this host", m.ports);
+        }
+        if (!lossy.empty())
+            add(kWarning, "loss", "",
+                fmt::format("The network loses packets {}", fmt::join(lossy, ", ")), kLossCure);
     }
 
     void check_silent(const MemberFacts& m) const {
@@ -62,18 +99,22 @@ struct MemberChecks : Checks {
             "{0}.",
             m.name);
         if (is_stopped(m))
-            cure = "Run coxctl start on " + m.name + ".";
+            cure = "Run coxctl start on " + m.name +
+                   ". If it already runs, another host has taken its address, or a firewall "
+                   "rejects the connections.";
         else if (port_state(m.ports, m.client) == kPortClosed &&
                  port_state(m.ports, m.peer) == kPortClosed)
             cure = fmt::format(
                 "Run coxctl start on {}. First stop any other program that listens on {}, and "
                 "check that no firewall rejects {}.",
                 m.name, m.api, m.client);
-        else if (is_running(m) && port_state(m.ports, m.client) != kPortOpen)
+        else if (is_running(m) && !is_reachable(port_state(m.ports, m.client)))
             cure = fmt::format("It is running. Allow TCP to {} from this host.", m.client);
         else if (is_running(m) && m.metrics.error().find("certificate") != std::string::npos)
             cure = fmt::format(
                 "It is running, with other CAs or a wrong clock. Run coxctl doctor on {}.", m.name);
+        else if (is_running(m) && !lossy.empty())
+            cure = kLossCure;
         else if (is_running(m))
             cure = fmt::format(
                 "It accepts connections, so it hangs, has no free file descriptors, or the network "
@@ -86,13 +127,19 @@ struct MemberChecks : Checks {
 
     void check_links_to(const MemberFacts& to) const {
         has(to.links, "the connections from " + to.name);
+        for (const MemberFacts& from : facts.members)
+            if (is_cut_off(from, to))
+                add(!to.node.is_learner, "link", to.peer,
+                    fmt::format("{} reaches none of {}'s ports, such as {}: {}", from.name, to.name,
+                                to.peer, from.links->at(to.peer)),
+                    kRouteCure);
         for (const std::string& address : {to.peer, to.client, to.api, to.proxy, to.balancer}) {
             // An API server that waits for a quorum does not listen yet. HAProxy has its own check.
             const bool may_be_closed =
                 address == to.balancer || (!to.ready && (address == to.api || address == to.proxy));
             Groups errors;
             for (const MemberFacts& from : facts.members)
-                if (is_blocked(from, address) &&
+                if (is_blocked(from, address) && !is_cut_off(from, to) &&
                     !(may_be_closed && from.links->at(address) == kPortClosed))
                     errors[from.links->at(address)].push_back(from.name);
             if (!errors.empty())
@@ -108,7 +155,7 @@ struct MemberChecks : Checks {
         for (const MemberFacts& m : facts.members) {
             if (m.node.is_learner) continue;
             ++voters;
-            running += int(is_running(m));
+            running += int(runs_with_data(m));
             stopped += int(is_stopped(m));
         }
         if (has_quorum && voters == 2)
@@ -118,13 +165,14 @@ struct MemberChecks : Checks {
         if (has_quorum) return;
         if (facts.members.empty())
             return add(kError, "quorum", "", "No member responds: " + facts.members_error,
-                       "Run coxctl start on each node.");
+                       "Run coxctl start on each node, all at once.");
         // A recovery can lose writes, so it is no cure while enough hosts exist.
         const char* cure =
             "Start the other hosts, or repair the network to them. Only if they are permanently "
             "lost, "
             "run coxctl recover, which can lose the latest writes.";
-        if (2 * (running + stopped) > voters) cure = "Run coxctl start on the stopped nodes.";
+        if (2 * (running + stopped) > voters)
+            cure = "Run coxctl start on the stopped nodes, all at once.";
         if (2 * running > voters)
             cure =
                 "Enough members are running. Cure the other findings; if there are none, check "
@@ -153,6 +201,7 @@ struct MemberChecks : Checks {
     std::string cure_for_isolated(const MemberFacts& m) const {
         for (const MemberFacts& other : facts.members) {
             if (!other.quorum) continue;
+            if (is_cut_off(m, other) || is_cut_off(other, m)) return kRouteCure;
             if (is_blocked(other, m.peer) || is_blocked(m, other.peer))
                 return fmt::format("Allow TCP to {} from all control-plane nodes.",
                                    is_blocked(other, m.peer) ? m.peer : other.peer);
@@ -165,6 +214,7 @@ struct MemberChecks : Checks {
                     "it with coxctl token create --replace {0}.",
                     m.name);
         }
+        if (!lossy.empty()) return kLossCure;
         return "Check that the network passes large packets (MTU) to " + m.peer + ". " +
                read_log(m.name, "peer");
     }
@@ -257,8 +307,7 @@ std::string recovery_hazard(const Facts& facts, const std::string& name) {
             newer = m.name + " has more recent data. Recover from that node";
         if (m.node.is_learner) continue;
         ++voters;
-        usable +=
-            int(m.metrics ? member_repair(*m.metrics).empty() : is_running(m) || m.name == name);
+        usable += int(runs_with_data(m) || (!m.metrics && m.name == name));
     }
     if (voters == 1 || 2 * usable <= voters) return newer;
     return "most members are running once this one is, so a recovery could split the cluster. "
@@ -290,7 +339,6 @@ Diagnosis diagnose(const Facts& facts) {
                    "keys were revoked, run coxctl leave --force here, and join it again.");
     } else {
         MemberChecks{checks}.run();
-        diagnose_hosts(checks);
         diagnose_api(checks);
     }
     std::ranges::stable_partition(out.findings, &Finding::is_error);

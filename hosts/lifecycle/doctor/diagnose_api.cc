@@ -38,7 +38,12 @@ struct ApiChecks : Checks {
             return "Check the load balancer, and update it with coxctl haproxy-config --from "
                    "haproxy.cfg.";
         for (const Finding& f : out.findings)
-            if (f.check == "link" || f.check == "vip" || f.check == "vrrp") return f.cure;
+            if (f.check == "loss" || f.check == "link" || f.check == "vip" || f.check == "vrrp")
+                return f.cure;
+        if (std::ranges::all_of(facts.members,
+                                [](auto& m) { return m.report && !m.report->holds_vip; }))
+            return "No node holds the VIP. Stop keepalived on any other host that announces it, "
+                   "and read the logs in /var/lib/coxswain/vip.";
         const auto sees_vip = [&](bool holds, std::string_view state) {
             return std::ranges::any_of(facts.members, [&](const MemberFacts& m) {
                 return m.report && m.report->holds_vip == holds && m.links &&
@@ -71,7 +76,7 @@ struct ApiChecks : Checks {
         // Its holder always reaches it.
         Groups errors;
         for (const MemberFacts& m : facts.members) {
-            if (m.links && m.links->contains(facts.vip) && m.links->at(facts.vip) != kPortOpen)
+            if (m.links && m.links->contains(facts.vip) && !is_reachable(m.links->at(facts.vip)))
                 errors[m.links->at(facts.vip)].push_back(m.name);
             if (facts.endpoint->url == "https://" + m.api)
                 add(kWarning, "redundancy", m.name,
@@ -123,7 +128,7 @@ struct ApiChecks : Checks {
             else
                 add(kWarning, "addon", name, name + " " + fault,
                     "Run kubectl -n kube-system describe pods " + name.substr(name.find('/') + 1) +
-                        ".");
+                        ". If there are none, run kubectl -n kube-system events --types Warning.");
     }
 
     void check_kubelets(const Kubelets& kubelets) {
@@ -134,6 +139,10 @@ struct ApiChecks : Checks {
                 fmt::format("{} of {} Nodes are not ready, such as {}", down.size(),
                             down.size() + kubelets.ready.size(), down.front()),
                 "Run kubectl describe node " + shell_word(down.front()) + ".");
+        if (kubelets.cordoned > 0 && kubelets.cordoned == kubelets.ready.size())
+            add(kWarning, "nodes", "cordoned",
+                "All ready Nodes are cordoned, so new pods stay Pending",
+                "Run kubectl uncordon " + shell_word(kubelets.ready.front()) + ".");
         if (has(facts.kubelet_errors, "the connections to the kubelets"))
             for (const auto& [node, error] : *facts.kubelet_errors)
                 add(kWarning, "nodes", node,

@@ -43,7 +43,9 @@ struct HostChecks : Checks {
         check_metrics(name, *m.metrics);
         if (m.report.failed(base::Code::kPermissionDenied))
             add(kError, "keys", name, name + " has another cluster.key than this node",
-                "Copy cluster.key from a healthy node, and run coxctl restart.");
+                m.is_up()
+                    ? "Copy cluster.key from a healthy node, and run coxctl restart."
+                    : "Cure the other findings first. It may only have missed coxctl revoke keys.");
         else if (m.report.failed(base::Code::kUnimplemented))
             add(kWarning, "unchecked", name,
                 name + " runs a release that cannot report on its host",
@@ -72,7 +74,9 @@ struct HostChecks : Checks {
                 add(kError, "vrrp", "",
                     fmt::format("{} hold the VIP at the same time", fmt::join(holders, ", ")),
                     "Allow VRRP (IP protocol 112) between the control-plane nodes. A network "
-                    "without multicast needs a separate load balancer.");
+                    "without multicast needs a separate load balancer. If VRRP works, something "
+                    "other than keepalived has added the address; remove it there with ip address "
+                    "del.");
     }
 
     void check_metrics(const std::string& name, const std::string& metrics) {
@@ -117,6 +121,12 @@ struct HostChecks : Checks {
                     : fmt::format("Do not stop it. Run mkdir -p {} && coxctl snapshot save FILE on "
                                   "{}, and restore that snapshot.",
                                   shell_word(report.disk.path), name));
+        for (const std::string& file : report.exposed)
+            add(kWarning, "permissions", name,
+                fmt::format("Every user of {} can read or write {}", name, file),
+                fmt::format("Run chmod o-rwx {} on {}. If a user may have read it, also run coxctl "
+                            "revoke keys.",
+                            shell_word(file), name));
         if (!report.starts_at_boot)
             add(kWarning, "boot", name,
                 name + " would not start after a reboot, because a unit is disabled",

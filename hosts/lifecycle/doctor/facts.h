@@ -97,8 +97,9 @@ struct Kubelets {
     Groups by_version;
     std::vector<std::string> ready;
     std::vector<std::string> not_ready;
-    std::size_t own = 0;  // the ready ones that coxctl has set up
-    Groups problems;      // that those report
+    std::size_t cordoned = 0;  // of the ready ones
+    std::size_t own = 0;       // the ready ones that coxctl has set up
+    Groups problems;           // that those report
 };
 BOOST_DESCRIBE_STRUCT(Kubelets, (), (by_version, not_ready, problems))
 

@@ -1,5 +1,6 @@
 #include "hosts/lifecycle/worker/balancer.h"
 
+#include <algorithm>
 #include <boost/asio/ip/tcp.hpp>
 #include <boost/asio/redirect_error.hpp>
 #include <boost/asio/write.hpp>

@@ -115,7 +115,7 @@ base::Status probe_overlay(const boost::json::value& node) {
     const std::string direct = fmt::format("{}:{}", outside, kKubeletPort);
     const std::string inside = fmt::format("{}:{}", cidr.substr(0, cidr.find('/')), kKubeletPort);
     auto found = probe_ports({direct, inside}, base::Millis(1500));
-    if (found[direct] != kPortOpen || found[inside] == kPortOpen) return {};
+    if (found[direct] != kPortOpen || is_reachable(found[inside])) return {};
     return base::unavailable(
         fmt::format("The pods of {} are unreachable. Allow UDP 8472 between the nodes.",
                     string_at(node, "/metadata/name")));

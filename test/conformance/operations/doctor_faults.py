@@ -67,6 +67,44 @@ def dropped_vrrp_and_dropped_large_packets() -> None:
     cures("MTU")
 
 
+def packet_loss_and_a_wrong_route() -> None:
+    b.drop("loss", "numgen random mod 100 < 10")
+    reports = [a.shell("coxctl doctor")[1] for _ in range(6)]
+    contains(str(reports), "The network loses packets")
+    equal("is unreachable at" in str(reports), False, reports)
+    b.drop("loss", None)
+    b.run("ip", "route", "add", "blackhole", a.address)
+    names("m2 reaches none of m1's ports", c)
+    b.run("ip", "route", "del", "blackhole", a.address)
+    cure_all(a)
+
+
+def a_leftover_vip_and_a_forgotten_load_balancer() -> None:
+    spare, vip = next(node for node in nodes if not node.has_address()), VIP.split(":")[0]
+    spare.run("ip", "address", "add", vip + "/24", "dev", "eth0")
+    names("remove it there with ip address del")
+    spare.run("ip", "address", "del", vip + "/24", "dev", "eth0")
+    router = hosts.Host("router", 50)
+    config = (a.dir / "state/vip/keepalived/config").read_text()
+    same = "".join(re.findall(r"^ *(?:version|virtual_router_id|advert_int|interface) .*\n", config, re.M))
+    (SHARED / "router").write_text(
+        "global_defs {\nvrrp_version 3\n}\n"
+        f"vrrp_instance other {{\n{same}priority 254\nvirtual_ipaddress {{\n{vip}\n}}\n}}\n"
+    )
+    router.start("keepalived", "--dont-fork", "-f", SHARED / "router")
+    names("Stop keepalived on any other host")
+    router.send("TERM", "keepalived")
+    cure_all(a)
+
+
+def open_keys_and_an_empty_certificate() -> None:
+    b.shell(f"coxctl stop; chmod -R 777 {b.dir}; : >{b.dir}/master.pem")
+    names("master.pem has no readable certificate; coxctl certs renew", b)
+    b.coxctl("certs", "renew")
+    b.coxctl("start")
+    cures(f"Every user of m2 can read or write {b.dir}/cluster.key")
+
+
 def a_deleted_binding_and_deleted_data() -> None:
     a.kubectl("delete", "clusterrolebinding", "coxswain:cluster-admins")
     cures("has no permissions")
@@ -149,6 +187,11 @@ def a_stranger_with_the_lease_and_a_node_that_is_not_ready() -> None:
     node = {"metadata": {"name": "w"}, "status": {"conditions": [{"type": "Ready", "status": "False"}]}}
     a.kubectl("create", "--raw=/api/v1/nodes", "-f-", stdin=json.dumps(node))
     names("1 of 1 Nodes are not ready")
+    a.kubectl("patch", "node/w", "--subresource=status", "-p", json.dumps(node).replace("False", "True"))
+    a.kubectl("cordon", "w")
+    names("Run kubectl uncordon w.")
+    a.kubectl("uncordon", "w")
+    equal("cordoned" in str(a.diagnosis()), False)
     a.kubectl("delete", "node", "w")
     cure_all(a)
 
@@ -156,7 +199,12 @@ def a_stranger_with_the_lease_and_a_node_that_is_not_ready() -> None:
 def a_disk_from_before_a_restore() -> None:
     c.take_image()
     a.coxctl("snapshot", "save", SHARED / "a.db")
-    a.coxctl("restore", "--in-place", SHARED / "a.db")
+    c.block(2380)
+    output = SHARED / "output"
+    restore = a.start("sh", "-c", f"coxctl restore --in-place {SHARED}/a.db 2>{output}", env=a.env)
+    eventually("it names the member", lambda: "waiting: m3" in run("cat", output), 60)
+    c.drop(f"TCP to {c.address}:2380", None)
+    equal(restore.wait(), 0)
     c.revert_to_image()
     c.boot()
     c.shell("timeout 5 coxctl start")
@@ -234,6 +282,9 @@ main(
         followers_that_cannot_reach_each_other,
         all_peer_ports_blocked,
         dropped_vrrp_and_dropped_large_packets,
+        packet_loss_and_a_wrong_route,
+        a_leftover_vip_and_a_forgotten_load_balancer,
+        open_keys_and_an_empty_certificate,
         a_deleted_binding_and_deleted_data,
         a_read_only_disk,
         strangers_on_the_api_port_and_on_the_vip,
