@@ -6,7 +6,10 @@ import re
 import shutil
 import subprocess
 import sys
+import threading
 import time
+from collections.abc import Callable
+from concurrent.futures import ThreadPoolExecutor
 from typing import Any
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "chaos"))
@@ -16,17 +19,43 @@ from harness import COXCTL, COXSWAIN, KUBECTL, Failure, Skip, eventually, kubect
 
 VIP = f"{FLOATING}:6443"
 SHARED = hosts.DISKS
+# The same programs with another version. serve_installs() stands in for ssh and the package manager.
+NEXT_RELEASE, VERSION = SHARED / "next", run(COXSWAIN, "--version").split()[1]
+UPGRADE = (
+    f"upgrade --to 9{VERSION[1:]} --install "
+    f"'touch {SHARED}/$NODE_NAME.install; while [ -e {SHARED}/$NODE_NAME.install ]; do sleep 0.2; done'"
+)
 
 
 class LabHost(Master):
     def __init__(self, number: int) -> None:
         super().__init__(f"m{number}", 10 + number)
         self.dropped: dict[str, str] = {}  # firewall rules, by what a cure must allow
+        self.programs = SHARED / f"{self.name}.bin"
+        self.programs.mkdir()
         self.env = {
             "COXSWAIN_HOST_DIR": str(self.dir),
             "HOME": str(self.disk),
-            "PATH": f"{PROGRAMS}:/usr/bin:/usr/sbin",
+            "PATH": f"{self.programs}:{PROGRAMS}:/usr/bin:/usr/sbin",
         }
+        threading.Thread(target=self.serve_installs, daemon=True).start()
+
+    def coxctl(self, *args: object, **how: Any) -> Any:
+        return self.run("coxctl", *args, env=self.env, **how)
+
+    def install(self, release: pathlib.Path) -> None:
+        for name in "coxctl", "coxswain":
+            run("ln", "-f", release / name, self.programs / name)
+
+    def serve_installs(self) -> None:
+        request = SHARED / f"{self.name}.install"
+        while True:
+            if request.exists():
+                if self.is_on():
+                    self.install(NEXT_RELEASE)
+                    self.shell("coxctl restart")
+                request.unlink()
+            time.sleep(0.2)
 
     def is_on(self) -> bool:
         return self.holder.poll() is None
@@ -40,13 +69,20 @@ class LabHost(Master):
     def shell(self, line: str) -> tuple[int, str]:
         return self.run("sh", "-c", line, env=self.env, check=False, timeout=400)
 
-    def killed_after(self, lines: int, command: str) -> None:
-        """Runs the command until it has printed so many lines."""
+    def interrupted(
+        self, command: str, lines: int = 0, fault: Callable[[], object] = tuple, kills: bool = False
+    ) -> int:
+        """The fault comes once the command has printed so many lines, or has ended. Returns the exit code."""
         pipes: dict[str, Any] = {"stdout": subprocess.PIPE, "stderr": subprocess.STDOUT, "text": True}
         with self.start("sh", "-c", "echo $$; exec " + command, env=self.env, **pipes) as process:
             pid = process.stdout.readline()
-            if all(process.stdout.readline() for _ in range(lines)):
+            output = "".join(process.stdout.readline() for _ in range(lines))
+            fault()
+            if kills and process.poll() is None:
                 self.shell("kill -KILL " + pid)
+            output += process.stdout.read()
+        print(f"# {self.name}: {command[:40]}: exit code {process.returncode}", output.splitlines()[-2:], flush=True)
+        return process.returncode
 
     def kubectl(self, *args: object, **how: Any) -> Any:
         return kubectl("--request-timeout=5s", *args, config=str(self.dir / "admin.kubeconfig"), **how)
@@ -103,8 +139,11 @@ def isolate() -> None:
         print(f"1..0 # SKIP {reason}")
         sys.exit()
     PROGRAMS.mkdir()
+    NEXT_RELEASE.mkdir()
     for program in COXCTL, COXSWAIN:
         shutil.copy(program, PROGRAMS)
+        copy = pathlib.Path(shutil.copy(program, NEXT_RELEASE))
+        copy.write_bytes(copy.read_bytes().replace(VERSION.encode(), b"9" + VERSION[1:].encode()))
     (PROGRAMS / "kubectl").symlink_to(KUBECTL)
     nodes.extend(LabHost(number) for number in (1, 2, 3))
 
@@ -113,6 +152,7 @@ def start(*init_flags: object) -> None:
     """Replaces any earlier cluster."""
     hosts.mend()
     for node in nodes:
+        node.install(PROGRAMS)
         if node.dir.exists():
             if node.is_on():
                 node.power_off()
@@ -132,7 +172,28 @@ def follow(finding: dict[str, str], here: LabHost) -> bool:
         for node in walls:
             node.drop(match[1] or match[2], None)
         return bool(walls)
-    if match := re.match(r"Start the host (m\d), or repair the network", cure):
+    if cure.startswith("Check the routes"):
+        hosts.mend()
+    elif cure.startswith(("Run coxctl start on each node", "Run coxctl start on the stopped nodes")):
+        for node in nodes:
+            node.boot()
+        with ThreadPoolExecutor() as pool:
+            pool.map(lambda node: node.shell("coxctl start"), nodes)
+    elif cure.startswith("Finish the upgrade"):
+        here.interrupted("coxctl " + UPGRADE)
+    elif cure.startswith("Add a third control-plane node"):
+        members = here.coxctl("member", "list")
+        node = next(node for node in nodes if node.address not in members)
+        node.boot()
+        hosts.mend()
+        node.shell("coxctl leave --force")
+        node.join(here)
+    elif match := re.match(r"Run coxctl start there, or (.*) here", cure):
+        node = next(node for node in nodes if node.address in finding["problem"])
+        node.boot()
+        if node.shell("coxctl start")[0] != 0:
+            here.shell(match[1])
+    elif match := re.match(r"Start the host (m\d), or repair the network", cure):
         named[match[1]].boot()
         hosts.mend()
     elif cure.startswith("Free some space"):
@@ -145,7 +206,7 @@ def follow(finding: dict[str, str], here: LabHost) -> bool:
             return False
         named[match[1]].coxctl("leave", "--force")
         named[match[1]].join(here, "--replace", match[1])
-    elif match := re.match(r"Run (coxctl (?!doctor)(?:(?! on |, ).)*?)(?: on (m\d))?\.(?: |$)", cure):
+    elif match := re.match(r"Run ((?:chmod|coxctl) (?!doctor)(?:(?! on |, ).)*?)(?: on (m\d))?\.(?: |$)", cure):
         node = named[match[2]] if match[2] else here
         node.boot()
         code, output = node.shell(match[1])
@@ -159,8 +220,12 @@ def cure_all(here: LabHost, tolerated: str = "") -> None:
     """Follows the first usable cure again and again, until the cluster is healthy."""
     for _ in range(15):
         report = here.diagnosis()
+        print(f"# doctor on {here.name}:", *(f"{one['check']} {one['subject']};" for one in report["findings"]))
         if report["verdict"] == "healthy" or {one["check"] for one in report["findings"]} == {tolerated}:
             return
-        if not any(follow(finding, here) for finding in report["findings"]):
+        if "Run coxctl doctor on another node" in str(report):
+            here = nodes[nodes.index(here) - 1]
+            here.boot()
+        elif not any(follow(finding, here) for finding in report["findings"]):
             time.sleep(2)
     raise Failure(f"the cures do not help: {report}")

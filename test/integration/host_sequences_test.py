@@ -13,7 +13,7 @@ from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 
 from harness import equal, eventually, kubectl, main, run
-from host_lab import SHARED, VIP, LabHost, cure_all, isolate, nodes, start
+from host_lab import SHARED, UPGRADE, VIP, LabHost, cure_all, isolate, nodes, start
 
 LONG = "--long" in sys.argv
 SPEC, BACKUP = SHARED / "spec.yaml", SHARED / "backup.db"
@@ -36,6 +36,8 @@ FAULTS: dict[str, Callable[[LabHost], object]] = {
     "a full disk": LabHost.fill_disk,
     "a rolled-back disk": LabHost.revert_to_image,
 }
+LOSSLESS = [name for name in FAULTS if name not in ("an empty disk", "a rolled-back disk")]
+RESTORE = f"restore --in-place {BACKUP}"
 COMMANDS = [
     *[f"config apply {SPEC}", f"config apply --force {SPEC}"] * 2,
     "restart --all",
@@ -43,12 +45,13 @@ COMMANDS = [
     "revoke user ann",
     "secrets rotate",
     "certs renew --authority",
-    f"restore --in-place {BACKUP}",
+    RESTORE,
     "recover",
     "revoke keys",
     "leave",
     "stop",
 ]
+OPERATIONS = sorted({*COMMANDS, UPGRADE, "rollout undo"} - {"recover", "leave", "stop"})
 
 
 class Sequence:
@@ -72,6 +75,7 @@ class Sequence:
         self.written.add("secret/" + re.search(r'"name":"(.*?)"', made)[1])
 
     def step(self) -> None:
+        """One command, and one fault of another node."""
         here, victim = self.random.sample(nodes, 2)
         fault, command = self.random.choice(list(FAULTS)), self.random.choice(COMMANDS)
         when = self.random.choice(
@@ -81,8 +85,7 @@ class Sequence:
         lines = self.random.choice([0, self.random.randint(1, 16)])
         print(f"# {here.name}: {command}, killed at line {lines or None}", flush=True)
         print(f"# {victim.name}: {fault} {when} it", flush=True)
-        self.tokens.append(f"token-{len(self.tokens)}")
-        SPEC.write_text(re.sub(r"token-\d+", self.tokens[-1], here.coxctl("config", "get")))
+        self.edit(here)
         if when == "before":
             FAULTS[fault](victim)
         self.write(here)
@@ -103,6 +106,97 @@ class Sequence:
         cure_all(here)
         self.check(here)
 
+    def storm(self) -> None:
+        """Two operators at once, and faults of any nodes in the middle, including their own."""
+        pick = self.random
+        first, second, here = pick.choices(nodes, k=3)
+        command, other = pick.sample(OPERATIONS, 2)
+        faults = dict(zip(pick.sample(nodes, pick.randint(1, 3)), pick.choices(LOSSLESS, k=3), strict=False))
+        if pick.random() < 0.3:
+            faults[next(iter(faults))] = "an empty disk"
+        lines, delay, kills = pick.randint(1, 8), pick.expovariate(2), pick.random() < 0.5
+        print(f"# {first.name}: {command}; {second.name}: {other}; {lines=} {kills=}")
+        print("#", *(f"{node.name}: {fault};" for node, fault in faults.items()), flush=True)
+
+        def strike() -> None:
+            time.sleep(delay)
+            for node, fault in faults.items():
+                FAULTS[fault](node)
+
+        self.edit(here)
+        self.write(here)
+        with ThreadPoolExecutor() as pool:
+            running = pool.submit(first.interrupted, "coxctl " + command, lines, strike, kills)
+            time.sleep(pick.uniform(0, 2))
+            codes = {other: second.interrupted("coxctl " + other), command: running.result()}
+        self.settle(here, codes)
+
+    def settle(self, here: LabHost, codes: dict[str, int]) -> None:
+        """After commands with those exit codes."""
+        self.is_revoked |= any(name.startswith("revoke") and code == 0 for name, code in codes.items())
+        here.boot()
+        cure_all(here)
+        if any(name.startswith("config") and code == 0 for name, code in codes.items()):
+            equal(self.tokens[-1] in here.coxctl("config", "get"), True, "the change is stored")
+        # A restore happens completely, or not at all.
+        if RESTORE in codes and (codes[RESTORE] == 0 or not here.kubectl("get", "secrets", "-o=name")):
+            equal(here.kubectl("get", "secrets", "-o=name"), "", "the Secrets after the restore")
+            self.written.clear()
+        self.check(here)
+
+    def rejoin(self) -> None:
+        """A node leaves and joins, and one of the two is interrupted, while another operation runs."""
+        pick = self.random
+        here, node = pick.sample(nodes, 2)
+        other, fault = pick.choice(OPERATIONS), pick.choice(["nothing", "a crash", "a power loss", "a partition"])
+        delay, head_start, kills = pick.expovariate(2), pick.uniform(0, 3), pick.random() < 0.5
+        command = "coxctl leave"
+        self.edit(here)
+        self.write(here)
+        if pick.random() < 0.7:
+            node.coxctl("leave")
+            command = here.coxctl("token", "create").strip()
+        print(f"# {here.name}: {other}; {node.name}: {command[:12]}, {fault} after {delay:.2f} s, {kills=}", flush=True)
+        with ThreadPoolExecutor() as pool:
+            running = pool.submit(lambda: time.sleep(1) or here.interrupted("coxctl " + other))
+            time.sleep(head_start)
+            node.interrupted(command, 0, lambda: (time.sleep(delay), FAULTS[fault](node)), kills)
+            self.settle(here, {other: running.result()})
+        node.take_image()
+
+    def disaster(self) -> None:
+        """Two nodes are lost, and the third loses power as it recovers."""
+        here, *lost = self.random.sample(nodes, 3)
+        other, lines, polls = self.random.choice(OPERATIONS), self.random.randint(1, 8), self.random.randint(0, 20)
+        print(f"# {here.name}: recover, after {lines} lines of {other}", flush=True)
+        self.edit(here)
+        self.write(here)
+        here.interrupted("coxctl " + other, lines, lambda: [node.power_off() for node in lost], kills=True)
+        state = here.dir / "state"
+        before = set(state.glob("recovered*"))
+
+        def strike() -> None:
+            eventually("it has saved its data", lambda: set(state.glob("recovered*")) - before, 60, 0.001)
+            time.sleep(polls / 2000)
+            here.holder.kill()
+            run("ip", "link", "delete", here.name, check=False)
+
+        here.interrupted("coxctl recover", 0, strike)
+        here.holder.wait()
+        here.boot()
+        here.coxctl("recover", timeout=120)
+        for node in lost:
+            node.boot()
+            node.coxctl("leave", "--force")
+            node.join(here)
+        self.settle(here, {other: 1})
+        for node in nodes:
+            node.take_image()
+
+    def edit(self, here: LabHost) -> None:
+        self.tokens.append(f"token-{len(self.tokens)}")
+        SPEC.write_text(re.sub(r"token-\d+", self.tokens[-1], here.coxctl("config", "get")))
+
     def take_out(self, node: LabHost, command: str, here: LabHost) -> None:
         """On a terminal, the command either refuses, or the others keep their quorum."""
         has_run = node.shell(f"script -qec 'coxctl {command}' /dev/null")[0] == 0
@@ -122,7 +216,7 @@ class Sequence:
             if "restarting the members with the restored data" in here.shell("coxctl " + command)[1]:
                 self.written.clear()
         elif lines:
-            here.killed_after(lines, "coxctl " + command)
+            here.interrupted("coxctl " + command, lines, kills=True)
         elif here.shell("coxctl " + command)[0] == 0:
             self.is_revoked |= command.startswith("revoke")
             if command.startswith("config"):
@@ -148,8 +242,9 @@ class Sequence:
 def sequence(seed: int) -> Callable[[], None]:
     def test() -> None:
         one = Sequence(seed)
-        for _ in range(4 if LONG else 2):
+        for _ in range(2 if LONG else 1):
             one.step()
+            one.random.choice([one.storm, one.storm, one.rejoin, one.disaster])()
 
     test.__name__ = f"hosts_converge_with_seed_{seed}"
     return test
