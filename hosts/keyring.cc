@@ -174,6 +174,7 @@ std::string chain_of(const Authorities& authorities) {
 
 base::Result<Keyring> make_keyring(const Lifetimes& lifetimes) {
     Keyring out;
+    out.generation = 1;
     out.masters.resize(1);
     out.users.resize(1);
     TRY(out.masters[0].pair, net::make_ca(new_name(kMasters), lifetimes.authority));

@@ -232,7 +232,7 @@ base::Result<std::unique_ptr<ClusterLock>> lock_for_join(const MasterHost& host,
         if (lock || std::chrono::steady_clock::now() > deadline) return lock;
         if (lock.error().code == base::Code::kResourceExhausted) return {nullptr};
         if (lock.error().code != base::Code::kAborted) return lock;
-        say("{}", lock.error().message);
+        say("{}. If you interrupt this join, run coxctl leave --force here", lock.error().message);
     }
 }
 

@@ -1,5 +1,6 @@
 #include "hosts/lifecycle/recovery.h"
 
+#include <fcntl.h>
 #include <fmt/chrono.h>
 #include <fmt/format.h>
 
@@ -16,6 +17,7 @@
 #include "hosts/lifecycle/host_store.h"
 #include "hosts/lifecycle/live_cluster.h"
 #include "hosts/lifecycle/progress.h"
+#include "hosts/lifecycle/remove_tree.h"
 #include "hosts/lifecycle/vip.h"
 #include "kvstore/admin/identity.h"
 #include "kvstore/admin/snapshots.h"
@@ -51,7 +53,8 @@ base::Result<std::int64_t> revision_bump(const std::string& snapshot) {
 
 // This host's data from a snapshot, as those of a cluster of its own: members of the one that was
 // are refused by it, and refuse it.
-base::Status make_data(const MasterHost& host, const std::string& file) {
+base::Status make_data(const MasterHost& host, const std::string& file,
+                       const std::string& data_dir) {
     RestoreRequest request;
     request.file = file;
     request.name = host.name();
@@ -59,7 +62,7 @@ base::Status make_data(const MasterHost& host, const std::string& file) {
     request.advertise_peer = {host.peer_url()};
     TRY(request.bump_revision, revision_bump(file));
     request.mark_compacted = true;
-    return replace_data_directory(host.data_dir(), [&](const std::string& path) -> base::Status {
+    return replace_data_directory(data_dir, [&](const std::string& path) -> base::Status {
         request.data_dir = path;
         TRY(const kvstore::Restored restored, restore_member(request));
         say("restored {} keys as of revision {}", restored.snapshot.keys,
@@ -113,17 +116,21 @@ base::Result<kvstore::Salvaged> salvage_data(const MasterHost& host) {
 
 // The old files stay in place until the new ones are complete, so an interruption loses nothing.
 base::Status replace_data(const MasterHost& host, const kvstore::Salvaged& kept) {
-    const std::string old = host.data_dir() + "-" + now_text();
-    // That fails for a mount point, whose content `kept` has.
-    std::error_code not_linked, ignored;
-    fs::copy(host.data_dir() + "/.", old,
-             fs::copy_options::recursive | fs::copy_options::create_hard_links, not_linked);
-    base::Status made = make_data(host, kept.file);
-    if (made && !not_linked)
-        say("moved the old data to {}; delete it once the cluster is healthy", old);
-    else if (not_linked != std::errc::file_exists)
-        fs::remove_all(old, ignored);
-    return made;
+    std::error_code ec;
+    const fs::path data = fs::canonical(host.data_dir(), ec);
+    const std::string old = data.string() + "-" + now_text();
+    if (!ec && !is_mount_point(data) && fs::create_directory(old, data, ec)) {
+        const base::Status made = make_data(host, kept.file, old);
+        if (made &&
+            ::renameat2(AT_FDCWD, old.c_str(), AT_FDCWD, data.c_str(), RENAME_EXCHANGE) == 0) {
+            say("moved the old data to {}; delete it once the cluster is healthy", old);
+            return base::sync_directory(data.parent_path());
+        }
+        (void)remove_tree(old);
+        TRY_VOID(made);
+    }
+    say("{} cannot be moved, so only the snapshot keeps the old data", host.data_dir());
+    return make_data(host, kept.file, host.data_dir());
 }
 
 // A restore drill must not take the VIP from the running cluster.
@@ -182,7 +189,7 @@ std::string safety_snapshot_path(const MasterHost& host, std::string_view change
 }
 
 base::Status restore_data(const MasterHost& host, const std::string& snapshot) {
-    return make_data(host, snapshot);
+    return make_data(host, snapshot, host.data_dir());
 }
 
 base::Status recover(const RecoveryOptions& flags) {
@@ -218,18 +225,23 @@ base::Status recover(const RecoveryOptions& flags) {
         kept = base::Error(base::Code::kFailedPrecondition,
                            "this standby has not received the cluster's data; restore a snapshot "
                            "with coxctl restore");
+    if (kept) say("saved this node's data up to revision {} in {}", kept->revision, kept->file);
     base::Status done = kept ? replace_data(host, *kept) : base::Status(kept.error());
     if (!done) {
         if (ran) (void)host.start();
-        return done.error().with_context("recovery failed and nothing was changed");
+        return done.error().with_context(kept ? "recovery failed; correct this and run it again"
+                                              : "recovery failed and nothing was changed");
     }
-    say("saved this node's data up to revision {} in {}", kept->revision, kept->file);
+    // After an interrupted run, only the host directory names them.
+    std::set<std::string> old_members = remembered;
     for (const auto& m : kept->members)
-        if (m.name != host.name() && !m.peer_urls.empty())
-            say("{} at {} belongs to the old cluster: run coxctl leave --force there before it "
-                "starts again. Old members that regain quorum accept writes that the new cluster "
-                "never sees",
-                m.name, m.peer_urls.front());
+        old_members.insert(m.client_urls.begin(), m.client_urls.end());
+    old_members.erase(host.client_url());
+    for (const std::string& url : old_members)
+        say("the member at {} belongs to the old cluster: run coxctl leave --force there before it "
+            "starts again. Old members that regain quorum accept writes that the new cluster "
+            "never sees",
+            url);
     if (host.is_standby()) TRY_VOID(host.end_standby());
     return start_and_tell(host, flags);
 }
@@ -256,7 +268,7 @@ base::Status restore(const RecoveryOptions& flags) {
         return {};
     }
     auto written = host.write(*keyring, key, "");
-    if (written) written = make_data(host, flags.file);
+    if (written) written = make_data(host, flags.file, host.data_dir());
     if (!written) {
         (void)host.forget();
         return written;

@@ -3,6 +3,7 @@
 #include <absl/cleanup/cleanup.h>
 #include <dirent.h>
 #include <fcntl.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "base/file.h"
@@ -52,6 +53,12 @@ base::Status remove_tree(const std::filesystem::path& path) {
     const absl::Cleanup close = [parent] { ::close(parent); };
     TRY(const std::string mount, mount_id(parent));
     return remove_at(parent, path, mount, 0);
+}
+
+bool is_mount_point(const std::string& path) {
+    struct statx info {};
+    return ::statx(AT_FDCWD, path.c_str(), 0, 0, &info) == 0 &&
+           (info.stx_attributes & STATX_ATTR_MOUNT_ROOT) != 0;
 }
 
 }  // namespace tools

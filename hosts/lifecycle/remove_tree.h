@@ -12,4 +12,7 @@ namespace tools {
 // and returns the first error. A missing `path` is no error.
 base::Status remove_tree(const std::filesystem::path& path);
 
+// False if that is unknown, as before Linux 5.8.
+bool is_mount_point(const std::string& path);
+
 }  // namespace tools

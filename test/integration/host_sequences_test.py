@@ -12,7 +12,7 @@ import time
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 
-from harness import equal, eventually, kubectl, main, run
+from harness import contains, equal, eventually, kubectl, main, run
 from host_lab import SHARED, UPGRADE, VIP, LabHost, cure_all, isolate, nodes, start
 
 LONG = "--long" in sys.argv
@@ -184,7 +184,11 @@ class Sequence:
         here.interrupted("coxctl recover", 0, strike)
         here.holder.wait()
         here.boot()
-        here.coxctl("recover", timeout=120)
+        peers = (here.dir / "peers").read_text().splitlines()[1:]
+        code, output = here.shell("coxctl recover")
+        equal(code, 0, output)
+        for url in peers:
+            contains(output, url + " belongs to the old cluster")
         for node in lost:
             node.boot()
             node.coxctl("leave", "--force")

@@ -135,6 +135,13 @@ std::vector<std::string> exposed_files(const hosts::HostFiles& files) {
     return out;
 }
 
+bool lacks_files(const std::string& directory, std::string_view suffix) {
+    std::error_code ec;
+    for (std::filesystem::directory_iterator it(directory, ec), end; it != end; it.increment(ec))
+        if (it->path().string().ends_with(suffix)) return false;
+    return !ec || ec == std::errc::no_such_file_or_directory;
+}
+
 DiskReport disk_report(const std::string& path) {
     constexpr unsigned kMinFreeInodes = 100;
     const base::DiskSpace space = base::disk_space(path);
@@ -145,7 +152,7 @@ DiskReport disk_report(const std::string& path) {
             .free = double(space.free),
             .total = double(space.total),
             .lacks_inodes = counts_inodes && info.f_favail < kMinFreeInodes,
-            .lacks_data = ::access((path + "/log").c_str(), F_OK) != 0 && errno == ENOENT,
+            .lacks_data = lacks_files(path + "/log", ".wal") || lacks_files(path + "/db", ""),
             .is_read_only = (info.f_flag & ST_RDONLY) != 0};
 }
 

@@ -15,7 +15,7 @@ struct DiskReport {
     double free = 0;   // bytes
     double total = 0;
     bool lacks_inodes = false;
-    bool lacks_data = false;  // it was deleted while the member runs
+    bool lacks_data = false;  // its log or database was deleted while the member runs
     bool is_read_only = false;
 };
 BOOST_DESCRIBE_STRUCT(DiskReport, (), (path, free, total, lacks_inodes, lacks_data, is_read_only))

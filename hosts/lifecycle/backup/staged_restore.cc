@@ -13,6 +13,7 @@
 #include "hosts/lifecycle/agent/operations.h"
 #include "hosts/lifecycle/config_check.h"
 #include "hosts/lifecycle/host_api.h"
+#include "hosts/lifecycle/remove_tree.h"
 #include "hosts/lifecycle/self_restart.h"
 #include "kvstore/admin/identity.h"
 #include "kvstore/admin/member_id.h"
@@ -31,10 +32,14 @@ constexpr const char* kCommitted = "/restore.committed";
 constexpr const char* kReceived = "/snapshot.db";
 constexpr const char* kRestoreId = "/restore-id";
 
-base::Status remove_tree(const std::string& path) {
-    std::error_code ec;
-    fs::remove_all(path, ec);
-    return ec ? base::errno_error(ec.value(), "remove " + path) : base::Status();
+// Nothing may keep move_into_place() from completing once the restore is committed.
+base::Status begin_staging(const std::string& data_dir) {
+    for (const char* name : {"/db", "/log"})
+        if (is_mount_point(data_dir + name))
+            return base::invalid_argument(data_dir + name +
+                                          " is a mount point, so it cannot be replaced; move its "
+                                          "files to the data directory's file system");
+    return remove_tree(data_dir + kStaged);
 }
 
 base::Status rename_durably(const std::string& from, const std::string& to) {
@@ -112,7 +117,7 @@ base::Status replace_data_directory(const std::string& data_dir,
                                     const std::function<base::Status(const std::string&)>& build) {
     TRY_VOID(base::make_directories(data_dir, 0700));
     TRY_VOID(base::sync_directory(fs::path(data_dir).parent_path()));
-    TRY_VOID(remove_tree(data_dir + kStaged));
+    TRY_VOID(begin_staging(data_dir));
     if (auto built = build(data_dir + kStaged); !built) {
         ::rmdir(data_dir.c_str());
         return built;
@@ -124,7 +129,7 @@ base::Status replace_data_directory(const std::string& data_dir,
 NodeResult receive_snapshot(const RunningNode& node, const json::value& request) {
     const std::string staged = node.host.data_dir() + kStaged, path = staged + kReceived;
     const std::int64_t offset = request.at("offset").as_int64();
-    if (offset == 0) TRY_VOID(remove_tree(staged));
+    if (offset == 0) TRY_VOID(begin_staging(node.host.data_dir()));
     TRY_VOID(base::make_directories(staged, 0700));
     TRY(const std::string bytes, base::base64_decode(request.at("bytes").as_string()));
     // stage_restore() verifies the checksum.

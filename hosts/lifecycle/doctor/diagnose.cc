@@ -42,6 +42,11 @@ bool runs_with_data(const MemberFacts& m) {
     return m.metrics ? member_repair(*m.metrics).empty() : is_running(m);
 }
 
+bool awaits_restore_of(const MemberFacts& m, const MemberFacts& other) {
+    return m.report && other.report && !m.report->restore.staged.empty() &&
+           m.report->restore.staged == other.report->restore.committed;
+}
+
 // Its host is up.
 bool is_stopped(const MemberFacts& m) {
     return !is_running(m) && port_state(m.ports, m.client) == kPortClosed;
@@ -54,6 +59,9 @@ struct MemberChecks : Checks {
     std::set<std::string> lossy;  // such as "from a to b"
 
     void run() {
+        if (facts.is_removed)
+            add(kError, "removed", "", "This node was removed from the cluster",
+                "Run coxctl leave --force here. It can then join again.");
         check_loss();
         for (const MemberFacts& m : facts.members)
             if (!is_stopped(m)) m.metrics ? check_links_to(m) : check_silent(m);
@@ -92,7 +100,9 @@ struct MemberChecks : Checks {
             return add(
                 kError, "member", m.name,
                 fmt::format("The member at {} was added, but has never started", m.node.peer_url),
-                fmt::format("Run coxctl start there, or coxctl member remove {} here.", m.name));
+                fmt::format("Run coxctl start there, or coxctl member remove {} here. Ignore this "
+                            "while that host is joining.",
+                            m.name));
         std::string cure = fmt::format(
             "Start the host {0}, or repair the network to it. If its address has changed, run "
             "coxctl start --address NEW there. If it is lost, run coxctl token create --replace "
@@ -118,8 +128,8 @@ struct MemberChecks : Checks {
         else if (is_running(m))
             cure = fmt::format(
                 "It accepts connections, so it hangs, has no free file descriptors, or the network "
-                "drops large packets (MTU). If it does not respond to its own coxctl status, run "
-                "coxctl restart on {}.",
+                "is slow (try --timeout 60s) or drops large packets (MTU). If it does not respond "
+                "to its own coxctl status, run coxctl restart on {}.",
                 m.name);
         add(!m.node.is_learner, "member", m.name,
             m.name + " does not respond: " + m.metrics.error(), cure);
@@ -205,6 +215,8 @@ struct MemberChecks : Checks {
             if (is_blocked(other, m.peer) || is_blocked(m, other.peer))
                 return fmt::format("Allow TCP to {} from all control-plane nodes.",
                                    is_blocked(other, m.peer) ? m.peer : other.peer);
+            if (awaits_restore_of(m, other) || awaits_restore_of(other, m))
+                return "Run coxctl rollout resume. A restore has reached only some members.";
             // The member list may come from either side of the restore.
             if (other.status && m.status &&
                 (m.status->id != m.node.id || other.status->id != other.node.id) &&

@@ -38,7 +38,8 @@ struct ApiChecks : Checks {
             return "Check the load balancer, and update it with coxctl haproxy-config --from "
                    "haproxy.cfg.";
         for (const Finding& f : out.findings)
-            if (f.check == "loss" || f.check == "link" || f.check == "vip" || f.check == "vrrp")
+            if (f.check == "member" || f.check == "loss" || f.check == "link" || f.check == "vip" ||
+                f.check == "vrrp")
                 return f.cure;
         if (std::ranges::all_of(facts.members,
                                 [](auto& m) { return m.report && !m.report->holds_vip; }))

@@ -115,7 +115,7 @@ struct HostChecks : Checks {
                 "Delete other files on that file system; du --inodes finds them.");
         if (report.disk.lacks_data)
             add(kError, "data", name,
-                fmt::format("{} was deleted while {} runs", report.disk.path, name),
+                fmt::format("The data in {} was deleted while {} runs", report.disk.path, name),
                 has_quorum_without(member_states(facts), name)
                     ? "Run coxctl restart on " + name + ". It then copies the data from the others."
                     : fmt::format("Do not stop it. Run mkdir -p {} && coxctl snapshot save FILE on "

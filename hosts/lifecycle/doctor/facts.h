@@ -144,8 +144,9 @@ struct Facts {
     std::string lost_address;  // its registered address, if it no longer has that
     std::string live_cluster;  // an address that serves with a quorum, although none is seen here
 
-    std::string kubernetes;  // this host's setting
-    std::string vip;         // HOST:PORT
+    std::string kubernetes;   // this host's setting
+    std::string vip;          // HOST:PORT
+    bool is_removed = false;  // a quorum says that this node is not a member
     std::string members_error;
     std::vector<MemberFacts> members;
     Fact<Records> records;
@@ -161,8 +162,8 @@ struct Facts {
     Fact<EndpointUse> endpoint;
 };
 BOOST_DESCRIBE_STRUCT(Facts, (),
-                      (on_etcd, lost_address, live_cluster, kubernetes, vip, members_error, members,
-                       records, quarantine, crashes, controllers, scheduler, kubelets,
-                       kubelet_errors, apiservices, addons, webhooks, endpoint))
+                      (on_etcd, lost_address, live_cluster, kubernetes, vip, is_removed,
+                       members_error, members, records, quarantine, crashes, controllers, scheduler,
+                       kubelets, kubelet_errors, apiservices, addons, webhooks, endpoint))
 
 }  // namespace tools

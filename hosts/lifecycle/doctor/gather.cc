@@ -92,6 +92,7 @@ class Gatherer {
         if (silent.contains(host_.client_url()) && !may_be_own(host_.address()))
             facts_.lost_address = host_.address();
         look_for_quorum(silent);
+        facts_.is_removed = is_removed();
         if (!options_.is_quick) look_deeper();
         return std::move(facts_);
     }
@@ -205,6 +206,20 @@ class Gatherer {
     }
 
     static bool has_quorum(const MemberFacts& m) { return bool(m.quorum); }
+
+    // The cure deletes this node's data, so the list must be current.
+    bool is_removed() const {
+        const auto current = std::ranges::find_if(members_, has_quorum);
+        if (current == members_.end() ||
+            std::ranges::count(members_, host_.name(), &MemberFacts::name) > 0)
+            return false;
+        const auto store = store_of(current->node, prober_.time_left() / 2);
+        const auto list = store ? members_of(*store) : store.error();
+        return list && std::ranges::none_of(list->members(), [this](const pb::Member& m) {
+                   return m.name() == host_.name() ||
+                          std::ranges::count(m.peerurls(), host_.peer_url()) > 0;
+               });
+    }
 
     // Members that do not respond to this node may have a quorum without it.
     void look_for_quorum(const std::set<std::string>& silent) {

@@ -81,9 +81,8 @@ std::vector<MemberState> print_checkup(const std::string& directory, std::string
     // A member that has just started publishes its client URL a moment later.
     retry_for(base::Millis(3000), [&] {
         const auto nodes = list_nodes(*host, host->client_url(), base::Millis(500));
-        return !nodes || std::ranges::none_of(*nodes, [&](const ClusterNode& node) {
-            return node.name == host->name() && node.client_url.empty();
-        });
+        return !nodes ||
+               std::ranges::none_of(*nodes, [](auto& node) { return node.client_url.empty(); });
     });
     const Facts facts = gather_facts(*host, {base::Millis(3000), true, true});
     auto findings = diagnose(facts).findings;

@@ -5,6 +5,7 @@ import json
 import pathlib
 import re
 import shutil
+import subprocess
 import sys
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "integration"))
@@ -110,6 +111,30 @@ def a_deleted_binding_and_deleted_data() -> None:
     cures("has no permissions")
     shutil.rmtree(b.dir / "state/data")
     cures("was deleted while m2 runs")
+    for files in "log/*.wal", "db":
+        b.shell(f"rm -r {b.dir}/state/data/{files}")
+        cures("was deleted while m2 runs")
+
+
+def a_removed_member() -> None:
+    a.coxctl("member", "remove", c.name)
+    names("Run coxctl leave --force here. It can then join again", c)
+    cure_all(a)
+
+
+def a_restore_that_only_one_member_has_committed() -> None:
+    a.coxctl("snapshot", "save", SHARED / "half.db")
+    staged = [node.dir / "state/data/restore.staged" for node in (a, b)]
+    restore = a.start("coxctl", "restore", "--in-place", SHARED / "half.db", env=a.env, stderr=subprocess.PIPE)
+    next(line for line in restore.stderr if b"preparing the data on m3" in line)
+    for path in staged:
+        path.rename(path.with_name("hidden"))
+    equal(restore.wait(), 1)
+    for path in staged:
+        path.with_name("hidden").rename(path)
+    names("A restore has reached only some members")
+    equal("leave --force" in str(a.diagnosis()), False)
+    cure_all(a)
 
 
 def a_read_only_disk() -> None:
@@ -263,6 +288,24 @@ def a_recovery_on_a_dedicated_disk() -> None:
     equal(a.run("ls", data), "lost+found\n")
 
 
+def a_rolled_back_data_directory_and_a_dedicated_log_disk() -> None:
+    a.power_off()
+    a.boot()
+    a.begin("init")
+    a.save_disk()
+    (SHARED / "spec").write_text("event-ttl: 2h\n")
+    a.coxctl("config", "apply", SHARED / "spec")
+    a.revert_disk()
+    eventually("the change is back", lambda: "event-ttl: 2h" in a.coxctl("config", "get"))
+    a.kubectl("create", "namespace", "kept")
+    a.coxctl("snapshot", "save", SHARED / "c.db")
+    log = a.dir / "state/data/log"
+    a.run("mount", "--bind", log, log)
+    contains(a.shell(f"coxctl restore --in-place {SHARED}/c.db")[1], "log is a mount point")
+    contains(a.shell("coxctl recover --force")[1], "moved the old data to")
+    a.kubectl("get", "namespace", "kept")
+
+
 def the_only_nodes_data_is_deleted() -> None:
     c.shell(f"kubectl --kubeconfig {c.dir}/admin.kubeconfig create namespace kept")
     shutil.rmtree(c.dir / "state/data")
@@ -286,6 +329,8 @@ main(
         a_leftover_vip_and_a_forgotten_load_balancer,
         open_keys_and_an_empty_certificate,
         a_deleted_binding_and_deleted_data,
+        a_removed_member,
+        a_restore_that_only_one_member_has_committed,
         a_read_only_disk,
         strangers_on_the_api_port_and_on_the_vip,
         a_lost_cluster_key_and_a_lost_configuration,
@@ -299,5 +344,6 @@ main(
         a_restore_into_another_subnet,
         the_only_nodes_data_is_deleted,
         a_recovery_on_a_dedicated_disk,
+        a_rolled_back_data_directory_and_a_dedicated_log_disk,
     ]
 )
