@@ -166,6 +166,16 @@ base::Result<Spec> MasterHost::settings() const {
     return out;
 }
 
+base::Status MasterHost::check_listen_address() const {
+    TRY(const Spec config, settings());
+    const auto peer = net::Endpoint::parse(setting_of(config, "listen-peer"));
+    if (!peer || may_be_own(peer->host)) return {};
+    return base::invalid_argument(
+        fmt::format("{}: this host does not have the address {} of listen-peer. Correct the file, "
+                    "or run coxctl start --address NEW",
+                    config_file(), peer->host));
+}
+
 std::vector<std::string> MasterHost::stores() const {
     std::vector<std::string> out = options_.follows.value_or(std::vector<std::string>());
     out.insert(out.begin(), client_url());

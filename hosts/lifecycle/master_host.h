@@ -94,6 +94,8 @@ class MasterHost {
     // with config.yaml. start() and restart() do this too. First it runs check_config(), with
     // `data`.
     base::Status configure_service(const std::string& data = "") const;
+    // Fails if config.yaml makes it listen on an address that this host lacks.
+    base::Status check_listen_address() const;
     // Stops and starts one that runs.
     base::Status restart() const;
     // Stops the process, replaces config.yaml and starts it again, as fast as possible: it checks

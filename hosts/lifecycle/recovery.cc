@@ -194,6 +194,7 @@ base::Status restore_data(const MasterHost& host, const std::string& snapshot) {
 
 base::Status recover(const RecoveryOptions& flags) {
     TRY(MasterHost host, MasterHost::open(flags.host.directory));
+    TRY_VOID(check_replaceable(host.data_dir()));
     const std::set<std::string> remembered = remembered_members(host);
     if (!flags.force) {
         TRY_VOID(check_quorum_is_lost(host, remembered));
@@ -219,6 +220,10 @@ base::Status recover(const RecoveryOptions& flags) {
                 if (!m.learner && !remembered.contains(url)) others.insert(url);
         if (const auto lost = check_quorum_is_lost(host, others); !lost) kept = lost.error();
     }
+    if (kept && kept->lacks_entries && !flags.force)
+        kept = base::data_loss(
+            "this node has lost Raft log entries, and so may lack acknowledged writes. Recover "
+            "from another node, or add --force");
     std::error_code ignored;
     if (host.is_standby() && (kept ? !keyring_in(kept->file)
                                    : !std::filesystem::exists(host.data_dir() + "/db", ignored)))

@@ -2,6 +2,7 @@
 
 #include <filesystem>
 
+#include "base/file.h"
 #include "base/loop.h"
 #include "kvstore/machine.h"
 #include "kvstore/replica/host.h"
@@ -33,8 +34,10 @@ base::Status copy_tree(const std::string& from, const std::string& to) {
             fs::copy_file(it->path(), target, ec);
         if (ec) break;
     }
-    return ec ? base::unavailable("copy " + from + " to " + to + ": " + ec.message())
-              : base::Status();
+    if (!ec) return {};
+    // libstdc++ reports a full disk as an I/O error.
+    return base::unavailable("copy " + from + " to " + to + ": " + ec.message() + " (" +
+                             std::to_string(base::disk_space(from).free >> 20) + " MiB are free)");
 }
 
 // The member, brought up alone on its loop until all of its log is applied.
@@ -70,6 +73,7 @@ class Survivor {
         Salvaged out;
         out.members = replica_->members();
         out.last_entry = {replica_->core().log().last_term(), last_};
+        out.lacks_entries = replica_->core().repairing();
         out.revision = machine_->store().revision();
         SnapshotExport content(machine_->shared_database());
         TRY(out.file,

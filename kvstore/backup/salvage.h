@@ -26,6 +26,7 @@ struct Salvaged {
     std::int64_t revision = 0;
     // The end of its log. Of a quorum, the member with the greatest one has every committed write.
     std::pair<raft::Term, raft::Index> last_entry;
+    bool lacks_entries = false;   // its log is corrupt, or not yet repaired
     std::vector<Member> members;  // of the cluster, as far as this member knows
 };
 

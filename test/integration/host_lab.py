@@ -206,7 +206,9 @@ def follow(finding: dict[str, str], here: LabHost) -> bool:
             return False
         named[match[1]].coxctl("leave", "--force")
         named[match[1]].join(here, "--replace", match[1])
-    elif match := re.match(r"Run ((?:chmod|coxctl) (?!doctor)(?:(?! on |, ).)*?)(?: on (m\d))?\.(?: |$)", cure):
+    elif match := re.match(
+        r"(?:Run|Unless .*?, run) ((?:chmod|rm|coxctl) (?!doctor)(?:(?! on |, ).)*?)(?: on (m\d))?\.(?: |$)", cure
+    ):
         node = named[match[2]] if match[2] else here
         node.boot()
         code, output = node.shell(match[1])

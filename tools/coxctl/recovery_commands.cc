@@ -97,7 +97,7 @@ CLI::App* command(CLI::App& app, int* exit_code, const char* name, const char* h
 }
 
 void add_force(CLI::App* sub) {
-    sub->add_flag("--force", flags.force, "Proceed even if the cluster appears to have quorum.");
+    sub->add_flag("--force", flags.force, "Proceed even if the cluster appears to have quorum, or this node lacks writes.");
     sub->add_flag("--dry-run", flags.dry_run, "Print the planned steps without changing anything.");
 }
 

@@ -70,6 +70,7 @@ NodeResult read_node_config(const RunningNode& node, const json::value& /*reques
 
 NodeResult check_node_config(const RunningNode& node, const json::value& request) {
     if (request.is_null()) {
+        TRY_VOID(node.host.check_listen_address());
         TRY_VOID(inspect_config(node.host.config_file(), kRunningDatastore));
         return json::object();
     }

@@ -135,11 +135,21 @@ std::vector<std::string> exposed_files(const hosts::HostFiles& files) {
     return out;
 }
 
-bool lacks_files(const std::string& directory, std::string_view suffix) {
-    std::error_code ec;
-    for (std::filesystem::directory_iterator it(directory, ec), end; it != end; it.increment(ec))
-        if (it->path().string().ends_with(suffix)) return false;
-    return !ec || ec == std::errc::no_such_file_or_directory;
+// Whether nothing below `directory` has content and a name that ends in `suffix`.
+bool lacks_file(const std::string& directory, std::string_view suffix) {
+    std::error_code ec, vanished;
+    for (std::filesystem::recursive_directory_iterator it(directory, ec), end; it != end;
+         it.increment(ec))
+        if (it->path().string().ends_with(suffix) && it->file_size(vanished) > 0) return false;
+    return !ec || ::access(directory.c_str(), F_OK) != 0;
+}
+
+std::string full_audit_disk(const Spec& settings) {
+    const std::string directory =
+        std::filesystem::path(setting_of(settings, "audit-log-path")).parent_path();
+    const base::DiskSpace space = base::disk_space(directory);
+    const bool is_full = space.free < std::min<std::uint64_t>(space.total / 10, 16 << 20);
+    return is_full ? directory : "";
 }
 
 DiskReport disk_report(const std::string& path) {
@@ -152,7 +162,7 @@ DiskReport disk_report(const std::string& path) {
             .free = double(space.free),
             .total = double(space.total),
             .lacks_inodes = counts_inodes && info.f_favail < kMinFreeInodes,
-            .lacks_data = lacks_files(path + "/log", ".wal") || lacks_files(path + "/db", ""),
+            .lacks_data = lacks_file(path + "/log", ".wal") || lacks_file(path + "/db", "/CURRENT"),
             .is_read_only = (info.f_flag & ST_RDONLY) != 0};
 }
 
@@ -199,6 +209,7 @@ NodeResult report_node(const RunningNode& node, const json::value& /*request*/) 
         .vip = vip.empty() ? "" : vip_problem(node.host),
         .holds_vip = !vip.empty() && may_be_own(hosts::canonical_ip(vip)),
         .starts_at_boot = !has_service_manager() || node.host.starts_at_boot(!vip.empty()),
+        .full_audit_disk = full_audit_disk(node.settings),
         .exposed = exposed_files(node.host.files())};
     TRY(out.settings, comparable_settings(node));
     for (const auto& [key, values] : node.overrides)

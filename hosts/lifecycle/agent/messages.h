@@ -59,6 +59,7 @@ struct NodeReport {
     std::string vip;  // why it cannot serve the VIP
     bool holds_vip = false;
     bool starts_at_boot = true;
+    std::string full_audit_disk;       // the audit log's directory, if it has almost no space
     std::vector<std::string> exposed;  // files with keys that are open to all users
 
     std::string setting(const std::string& key) const {
@@ -67,7 +68,8 @@ struct NodeReport {
 };
 BOOST_DESCRIBE_STRUCT(NodeReport, (),
                       (process, api, time, clock_offset, disk, certificates, settings, overrides,
-                       edited, behind, trial, restore, vip, holds_vip, starts_at_boot, exposed))
+                       edited, behind, trial, restore, vip, holds_vip, starts_at_boot,
+                       full_audit_disk, exposed))
 
 struct BackupReport {
     bool scheduled = true;

@@ -61,7 +61,7 @@ class InPlaceRestore {
         change.prepare = [&]() -> base::Status {
             const base::Status staged = stage(id_, summary, saved_);
             if (staged) return say("saved the current data. {}", way_back()), staged;
-            (void)discard();
+            if (discard()) (void)drop_record(host_, kRestoreCommand);
             return staged.error().with_context("the restore failed and nothing was changed");
         };
         change.commit = [this] { return commit(id_); };

@@ -32,16 +32,6 @@ constexpr const char* kCommitted = "/restore.committed";
 constexpr const char* kReceived = "/snapshot.db";
 constexpr const char* kRestoreId = "/restore-id";
 
-// Nothing may keep move_into_place() from completing once the restore is committed.
-base::Status begin_staging(const std::string& data_dir) {
-    for (const char* name : {"/db", "/log"})
-        if (is_mount_point(data_dir + name))
-            return base::invalid_argument(data_dir + name +
-                                          " is a mount point, so it cannot be replaced; move its "
-                                          "files to the data directory's file system");
-    return remove_tree(data_dir + kStaged);
-}
-
 base::Status rename_durably(const std::string& from, const std::string& to) {
     if (std::rename(from.c_str(), to.c_str()) != 0)
         return base::errno_error(errno, "rename " + from);
@@ -98,6 +88,16 @@ base::Result<kvstore::SnapshotTail> own_keys_tail(const std::string& snapshot,
 
 }  // namespace
 
+base::Status check_replaceable(const std::string& data_dir) {
+    for (const char* name : {"/db", "/log"})
+        if (is_mount_point(data_dir + name))
+            return base::invalid_argument(
+                data_dir + name +
+                " is a mount point, so it cannot be replaced; move its "
+                "files to the data directory's disk, and unmount it permanently");
+    return {};
+}
+
 RestoreState restore_state(const std::string& data_dir) {
     const std::string installed = base::read_file(data_dir + kRestoreId).value_or("");
     return {base::read_file(data_dir + kStaged + kRestoreId).value_or(""),
@@ -117,7 +117,7 @@ base::Status replace_data_directory(const std::string& data_dir,
                                     const std::function<base::Status(const std::string&)>& build) {
     TRY_VOID(base::make_directories(data_dir, 0700));
     TRY_VOID(base::sync_directory(fs::path(data_dir).parent_path()));
-    TRY_VOID(begin_staging(data_dir));
+    TRY_VOID(remove_tree(data_dir + kStaged));
     if (auto built = build(data_dir + kStaged); !built) {
         ::rmdir(data_dir.c_str());
         return built;
@@ -129,7 +129,8 @@ base::Status replace_data_directory(const std::string& data_dir,
 NodeResult receive_snapshot(const RunningNode& node, const json::value& request) {
     const std::string staged = node.host.data_dir() + kStaged, path = staged + kReceived;
     const std::int64_t offset = request.at("offset").as_int64();
-    if (offset == 0) TRY_VOID(begin_staging(node.host.data_dir()));
+    TRY_VOID(check_replaceable(node.host.data_dir()));
+    if (offset == 0) TRY_VOID(remove_tree(staged));
     TRY_VOID(base::make_directories(staged, 0700));
     TRY(const std::string bytes, base::base64_decode(request.at("bytes").as_string()));
     // stage_restore() verifies the checksum.

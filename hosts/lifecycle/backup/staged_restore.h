@@ -17,6 +17,9 @@ namespace tools {
 
 RestoreState restore_state(const std::string& data_dir);
 
+// A precondition of both kinds of replacement, which could not be completed otherwise.
+base::Status check_replaceable(const std::string& data_dir);
+
 // Has `build` create a data directory at the path that it gets, and moves its content into
 // `data_dir`, of a stopped member.
 base::Status replace_data_directory(const std::string& data_dir,

@@ -61,7 +61,8 @@ struct ApiChecks : Checks {
     void check_endpoint() {
         if (facts.endpoint.failed())
             add(kError, "endpoint", "", "admin.kubeconfig does not work: " + facts.endpoint.error(),
-                cure_for_endpoint());
+                facts.endpoint.failed(base::Code::kNotFound) ? "Run coxctl certs renew."
+                                                             : cure_for_endpoint());
         if (!facts.endpoint) return;
         if (facts.endpoint->is_forbidden)
             add(kError, "administrators", "", "admin.kubeconfig has no permissions",

@@ -142,16 +142,15 @@ struct HostChecks : Checks {
             add(kWarning, "trial", name,
                 name + " will return to its previous configuration unless coxctl confirms this one",
                 "If coxctl config apply or coxctl upgrade was interrupted, run it again.");
-        const bool is_recorded =
-            facts.records && std::ranges::count(facts.records->unfinished, kRestoreCommand) > 0;
         if (!report.restore.staged.empty())
             add(kWarning, "restore", name,
                 name + " has prepared a restore, but has not carried it out",
-                is_recorded ? "Run coxctl rollout resume."
-                            : "Run coxctl restore --in-place again. If no member has restored, you "
-                              "can instead "
-                              "delete " +
-                                  report.disk.path + "/restore.staged.");
+                cure_for_staged(name, report));
+        if (!report.full_audit_disk.empty())
+            add(kWarning, "disk", name,
+                fmt::format("{} loses audit events, or soon will: {} is full", name,
+                            report.full_audit_disk),
+                "Free some space there, and set audit-log-maxsize and audit-log-maxbackup.");
         if (!report.vip.empty() && !report.disk.is_read_only)
             add(kWarning, "vip", name, name + " cannot serve the VIP: " + report.vip,
                 report.vip == kVipOffLink
@@ -159,6 +158,19 @@ struct HostChecks : Checks {
                 : report.vip == kVipStopped
                     ? "Run coxctl start on " + name + "."
                     : "Correct that on " + name + ", unless the service recovers by itself.");
+    }
+
+    std::string cure_for_staged(const std::string& name, const NodeReport& report) const {
+        // Without a quorum, the record is unknown.
+        if (!facts.records || std::ranges::count(facts.records->unfinished, kRestoreCommand) > 0)
+            return "Run coxctl rollout resume.";
+        // An earlier release stores no record.
+        for (const MemberFacts& m : facts.members)
+            if (m.report && m.report->restore.committed == report.restore.staged)
+                return "Repeat that coxctl restore --in-place, which " + m.name +
+                       " has carried out.";
+        return fmt::format("Unless a restore is running, run rm -r {} on {}.",
+                           shell_word(report.disk.path + "/restore.staged"), name);
     }
 
     void check_certificate(const std::string& name, const CertificateReport& certificate,

@@ -33,9 +33,7 @@ class JointOperation final : public RollingChange {
             stored->unfinished[change_.command] = record;
             return base::Status();
         }));
-        base::Status prepared = change_.prepare ? change_.prepare() : base::Status();
-        if (!prepared) (void)drop_record(host_, change_.command);
-        return prepared;
+        return change_.prepare ? change_.prepare() : base::Status();
     }
 
     base::Status finish(bool /*commits*/) override {

@@ -16,15 +16,14 @@ struct JointChange {
     // Checks the preconditions, and returns the lines of --dry-run. It runs with the lock held, so
     // read the cluster's state here: another operation may have run since the command began.
     std::function<base::Result<std::string>()> plan;
-    // Optional. If it fails, it has changed nothing.
+    // If one of these fails, the record stays. The first is optional.
     std::function<base::Status()> prepare;
-    // If it fails, the record stays.
     std::function<base::Status()> commit;
 };
 
 base::Status run_joint_change(const MasterHost& host, const JointChange& change,
                               const RollingOptions& options);
-// For an operation that was completed without the lock, because there was no quorum.
+// For an operation that has failed without a trace, or that was completed without the lock.
 base::Status drop_record(const MasterHost& host, const std::string& command);
 
 }  // namespace tools

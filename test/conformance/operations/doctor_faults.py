@@ -111,9 +111,48 @@ def a_deleted_binding_and_deleted_data() -> None:
     cures("has no permissions")
     shutil.rmtree(b.dir / "state/data")
     cures("was deleted while m2 runs")
-    for files in "log/*.wal", "db":
-        b.shell(f"rm -r {b.dir}/state/data/{files}")
+    for damage in "rm log/*.wal", "truncate -s0 log/*.wal", "rm -r db/*/":
+        b.shell(f"cd {b.dir}/state/data; {damage}")
         cures("was deleted while m2 runs")
+
+
+def a_copied_configuration_a_deleted_kubeconfig_and_a_full_audit_disk() -> None:
+    config = b.dir / "config.yaml"
+    own = config.read_text()
+    config.write_text(own.replace(b.address, c.address))
+    names(f"this host does not have the address {c.address}")
+    contains(b.shell("coxctl restart")[1], "Correct the file")
+    config.write_text(own)
+    (b.dir / "admin.kubeconfig").unlink()
+    equal("Allow TCP" in str(b.diagnosis()), False)
+    cure_all(b)
+    audit, overrides = SHARED / "audit", b.dir / "overrides.yaml"
+    (SHARED / "policy").write_text("{apiVersion: audit.k8s.io/v1, kind: Policy, rules: [{level: Metadata}]}")
+    overrides.write_text(f"audit-log-path: {audit}/log\naudit-policy-file: {SHARED}/policy\n")
+    b.shell(f"mkdir {audit}; mount -t tmpfs -o size=20m none {audit}; coxctl restart; cat /dev/zero >{audit}/old")
+    names("m2 loses audit events")
+    b.run("rm", audit / "old")
+    cure_all(a)
+    overrides.unlink()
+    b.coxctl("restart")
+
+
+def restore_until_m3_prepares() -> "subprocess.Popen[bytes]":
+    a.coxctl("snapshot", "save", SHARED / "half.db")
+    restore = a.start("coxctl", "restore", "--in-place", SHARED / "half.db", env=a.env, stderr=subprocess.PIPE)
+    next(line for line in restore.stderr if b"preparing the data on m3" in line)
+    return restore
+
+
+def a_restore_that_loses_a_member_before_its_commit() -> None:
+    restore = restore_until_m3_prepares()
+    c.send("KILL", "coxswain")
+    equal(restore.wait(), 1)
+    names("coxctl restore --in-place is still running, or was interrupted")
+    cure_all(a)
+    (staged := b.dir / "state/data/restore.staged").mkdir()
+    (staged / "restore-id").write_text("from an image")
+    cures("run rm -r")
 
 
 def a_removed_member() -> None:
@@ -123,10 +162,8 @@ def a_removed_member() -> None:
 
 
 def a_restore_that_only_one_member_has_committed() -> None:
-    a.coxctl("snapshot", "save", SHARED / "half.db")
     staged = [node.dir / "state/data/restore.staged" for node in (a, b)]
-    restore = a.start("coxctl", "restore", "--in-place", SHARED / "half.db", env=a.env, stderr=subprocess.PIPE)
-    next(line for line in restore.stderr if b"preparing the data on m3" in line)
+    restore = restore_until_m3_prepares()
     for path in staged:
         path.rename(path.with_name("hidden"))
     equal(restore.wait(), 1)
@@ -302,8 +339,21 @@ def a_rolled_back_data_directory_and_a_dedicated_log_disk() -> None:
     log = a.dir / "state/data/log"
     a.run("mount", "--bind", log, log)
     contains(a.shell(f"coxctl restore --in-place {SHARED}/c.db")[1], "log is a mount point")
-    contains(a.shell("coxctl recover --force")[1], "moved the old data to")
+    contains(a.shell("coxctl recover --force")[1], "log is a mount point")
+    a.coxctl("stop")
+    a.run("umount", log)
+    contains(a.shell("coxctl recover")[1], "moved the old data to")
     a.kubectl("get", "namespace", "kept")
+
+
+def a_survivor_without_its_log() -> None:
+    start()
+    for node in nodes:
+        node.power_off()
+    a.boot()
+    a.shell(f"rm {a.dir}/state/data/log/*.wal")
+    contains(a.shell("coxctl recover")[1], "may lack acknowledged writes")
+    a.coxctl("recover", "--force")
 
 
 def the_only_nodes_data_is_deleted() -> None:
@@ -320,6 +370,7 @@ def the_only_nodes_data_is_deleted() -> None:
 
 main(
     [
+        a_survivor_without_its_log,
         blocked_ports_of_one_node,
         a_blocked_vip_seen_from_its_holder,
         followers_that_cannot_reach_each_other,
@@ -329,6 +380,8 @@ main(
         a_leftover_vip_and_a_forgotten_load_balancer,
         open_keys_and_an_empty_certificate,
         a_deleted_binding_and_deleted_data,
+        a_copied_configuration_a_deleted_kubeconfig_and_a_full_audit_disk,
+        a_restore_that_loses_a_member_before_its_commit,
         a_removed_member,
         a_restore_that_only_one_member_has_committed,
         a_read_only_disk,
