@@ -8,6 +8,7 @@
 #include <boost/algorithm/string/replace.hpp>
 #include <boost/json.hpp>
 #include <filesystem>
+#include <fstream>
 #include <future>
 #include <set>
 
@@ -135,12 +136,17 @@ std::vector<std::string> exposed_files(const hosts::HostFiles& files) {
     return out;
 }
 
-// Whether nothing below `directory` has content and a name that ends in `suffix`.
+// Whether no file below `directory` has a name that ends in `suffix`, and its first byte. That byte
+// is zero once the member has written to a file that was truncated.
 bool lacks_file(const std::string& directory, std::string_view suffix) {
-    std::error_code ec, vanished;
+    const auto has_start = [](const std::string& path) {
+        std::ifstream file(path);
+        return !file.is_open() || file.get() > 0;
+    };
+    std::error_code ec;
     for (std::filesystem::recursive_directory_iterator it(directory, ec), end; it != end;
          it.increment(ec))
-        if (it->path().string().ends_with(suffix) && it->file_size(vanished) > 0) return false;
+        if (it->path().string().ends_with(suffix) && has_start(it->path())) return false;
     return !ec || ::access(directory.c_str(), F_OK) != 0;
 }
 

@@ -348,6 +348,7 @@ def a_rolled_back_data_directory_and_a_dedicated_log_disk() -> None:
 
 def a_survivor_without_its_log() -> None:
     start()
+    a.coxctl("restart")  # its database then has the membership
     for node in nodes:
         node.power_off()
     a.boot()
