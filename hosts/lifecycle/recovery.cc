@@ -240,7 +240,7 @@ base::Status recover(const RecoveryOptions& flags) {
     // After an interrupted run, only the host directory names them.
     std::set<std::string> old_members = remembered;
     for (const auto& m : kept->members)
-        old_members.insert(m.client_urls.begin(), m.client_urls.end());
+        if (m.name != host.name()) old_members.insert(m.client_urls.begin(), m.client_urls.end());
     old_members.erase(host.client_url());
     for (const std::string& url : old_members)
         say("the member at {} belongs to the old cluster: run coxctl leave --force there before it "

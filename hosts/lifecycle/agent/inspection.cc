@@ -136,8 +136,8 @@ std::vector<std::string> exposed_files(const hosts::HostFiles& files) {
     return out;
 }
 
-// Whether no file below `directory` has a name that ends in `suffix`, and its first byte. That byte
-// is zero once the member has written to a file that was truncated.
+// Whether `directory` has no intact file whose name ends in `suffix`. A file that was truncated is
+// empty, or begins with zeros once the member has written to it again.
 bool lacks_file(const std::string& directory, std::string_view suffix) {
     const auto has_start = [](const std::string& path) {
         std::ifstream file(path);
