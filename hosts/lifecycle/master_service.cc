@@ -156,8 +156,8 @@ bool MasterHost::starts_at_boot(bool with_vip) const {
 
 base::Status MasterHost::restart() const {
     // First: a member that could not start again keeps running.
-    TRY_VOID(check_listen_address());
     TRY_VOID(configure_service(kRunningDatastore));
+    TRY_VOID(check_listen_address());
     if (!has_systemd() || (!has_own_unit() && fs::exists(unit_file()))) {
         TRY_VOID(stop());
         return start();

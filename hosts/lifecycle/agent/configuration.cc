@@ -70,8 +70,8 @@ NodeResult read_node_config(const RunningNode& node, const json::value& /*reques
 
 NodeResult check_node_config(const RunningNode& node, const json::value& request) {
     if (request.is_null()) {
-        TRY_VOID(node.host.check_listen_address());
         TRY_VOID(inspect_config(node.host.config_file(), kRunningDatastore));
+        TRY_VOID(node.host.check_listen_address());
         return json::object();
     }
     TRY(const TemporaryDirectory directory, make_temporary_directory(node.host.state()));
