@@ -19,8 +19,10 @@ project('coxswain', 'cpp',
 cpp = meson.get_compiler('cpp')
 add_project_arguments(
   cpp.get_supported_arguments([
-    '-Wshadow', '-Wconversion', '-Wno-sign-conversion', '-Wnon-virtual-dtor', '-Woverloaded-virtual',
+    '-Wconversion', '-Wno-sign-conversion', '-Wnon-virtual-dtor', '-Woverloaded-virtual',
     '-Wno-missing-field-initializers',
+    # Every build has the same warnings. This one, like -Wshadow, would take the other files of a joined unit for headers.
+    '-Wno-subobject-linkage',
     # GCC 12 reports these inside coroutine frames and inlined std:: code where nothing is wrong.
     '-Wno-mismatched-new-delete', '-Wno-maybe-uninitialized', '-Wno-stringop-overflow',
     '-Wno-array-bounds', '-Wno-restrict', '-Wno-free-nonheap-object', '-Wno-stringop-overread', '-Wno-dangling-pointer',
@@ -210,8 +212,6 @@ joined = get_option('joined') and not meson.is_subproject()
 # Each unit parses its headers and optimizes their inline functions again, so a few large units cost least.
 join = [python, files('tools/join_sources.py'), meson.project_build_root(), '14000']
 if joined
-  # Both would take a file's neighbours in its unit for a part of it.
-  add_project_arguments(cpp.get_supported_arguments(['-Wno-shadow', '-Wno-subobject-linkage']), language: 'cpp')
   # The programs can then share the libraries' precompiled headers (tools/run_compiler).
   add_project_arguments(get_option('b_staticpic') ? '-fPIC' : [], language: 'cpp')
 endif

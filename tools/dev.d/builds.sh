@@ -5,7 +5,7 @@ PROFILE=""  # of PGO=1, once release has trained it
 
 # configure DIR: sets it up, again if the compiler, the options or the optional libraries have changed.
 configure() {
-    local dir=$1 options CXX=$CXX
+    local dir=$1 options
     local sanitizers=("-Db_sanitize=address,undefined" -Dplanted_bugs=true -Dfuzz=true)
     # Warnings take time, and the release build reports them.
     local quickly="-Dcpp_args=-w ${CXXFLAGS:-}"
@@ -13,8 +13,8 @@ configure() {
         # conda-forge has only shared libraries.
         build) options=(-Dtests=disabled)
             [ -n "$CONDA" ] || options=(-Dprefer_static=true -Dopenssl="$(own_libraries)/openssl" -Disal="$(own_libraries)/libisal" ${PROFILE:+"-Dpgo=$PROFILE"}) ;;
-        # For a first look, so without ccache, which is empty then.
-        build-quick) options=(-Doptimization=0 -Dcpp_args=-w -Db_staticpic=false -Dtests=disabled) CXX="$CCACHE_PREFIX ${CXX#ccache }" ;;
+        # Of up and test. conda-forge's toolchain has no GoogleTest.
+        build-quick) options=(-Doptimization=0 -Db_staticpic=false ${CONDA:+-Dtests=disabled}) ;;
         build-dev) options=(-Doptimization=0 -Djoined=false -Db_pch=true) ;;
         build-lint) options=(-Doptimization=0 -Djoined=false) ;;
         build-asan) options=(-Doptimization=0 "${sanitizers[@]}" "$quickly") ;;
