@@ -5,4 +5,5 @@ test('lint', python, args: [files('lint.py'), meson.project_build_root()], suite
   depends: [api_proto_targets, kv_proto_sources, audit_policy, config_files, encryption_messages, signer_messages, otlp_messages,
     scheduler_configuration, report_page])
 test('tooling', python, args: files('tooling_test.py'), suite: 'integration', protocol: 'tap', timeout: 300)
+test('setup', python, args: files('setup_test.py'), suite: 'integration', protocol: 'tap', timeout: 300)
 test('test_names', python, args: [files('test_names.py'), meson.project_build_root()], suite: 'tidy', protocol: 'tap', timeout: 120)

@@ -51,6 +51,16 @@ install_conda() {
     cp tools/environment.yml "$CONDA/"
 }
 
+# apt-get can wait for the lock of the installed packages, but not for that of the lists.
+update_package_lists() {
+    local output
+    until output=$($sudo env LC_ALL=C apt-get update -qq 2>&1); do
+        [[ $output = *"Could not get lock"* ]] || fail "apt-get update failed: $output"
+        say "waiting for another program that holds apt's lock"
+        sleep 2
+    done
+}
+
 # A subshell, so that its trap runs when it ends.
 install_packages() (
     if [ -n "$CONDA" ]; then install_conda; exit; fi
@@ -71,8 +81,10 @@ install_packages() (
         printf '#!/bin/sh\n# From tools/dev.\nexit "${COXSWAIN_POLICY:-0}"\n' | $sudo tee "$policy" >/dev/null
         $sudo chmod +x "$policy"
     fi
-    $sudo apt-get update -qq
-    $sudo env COXSWAIN_POLICY=101 DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends "${missing[@]}" >/dev/null
+    update_package_lists
+    $sudo env COXSWAIN_POLICY=101 DEBIAN_FRONTEND=noninteractive \
+        apt-get install -y -q --no-remove --no-install-recommends -o DPkg::Lock::Timeout=-1 -o Dpkg::Use-Pty=0 "${missing[@]}" >&2 ||
+        fail "apt-get cannot install ${missing[*]}. If one conflicts with a package of yours, decide which to keep: tools/dev removes none."
 )
 
 # need NAME...: each is a Debian package, or @X for the function need_X. The packages are installed first.
@@ -86,9 +98,15 @@ need() {
 need_root() { [ -z "$sudo" ] || fail "this command requires root"; }
 need_go() { command -v go >/dev/null || fail "install Go 1.26 or newer, which downloads and builds upstream's modules"; }
 need_npm() { command -v npm >/dev/null || need npm; }
+# Docker's containerd.io has both programs, and conflicts with Debian's packages of them.
+need_containers() {
+    local program
+    for program in containerd runc; do PATH=$PATH:/usr/sbin command -v $program >/dev/null || need $program; done
+    need containernetworking-plugins iptables busybox-static
+}
 need_yaml() { python3 -c 'import yaml' 2>/dev/null || need python3-yaml; }
 need_network() { need haproxy keepalived iproute2 nftables procps; }
-need_nodes() { need containerd runc containernetworking-plugins iptables busybox-static bind9-dnsutils netcat-openbsd @root @kubernetes; }
+need_nodes() { need bind9-dnsutils netcat-openbsd @containers @root @kubernetes; }
 need_node_package() { need gcc libseccomp-dev pkg-config @go; packaging/node/build.py "$@"; }
 need_linters() { need clang-22 clang-tidy-22 libbenchmark-dev mypy @formatters; }
 need_sanitizers() { need "libclang-rt-$LLVM-dev" "llvm-$LLVM"; }
@@ -103,8 +121,7 @@ need_compiler() {
 need_clients() { need etcd-client etcd-server nghttp2-client openssl curl make @network @kubectl; }
 
 need_tests() {
-    need tmux python3-pytest libgrpc++-dev protobuf-compiler-grpc @compiler @clients @formatters @stages @npm
-    need containerd runc containernetworking-plugins iptables busybox-static
+    need tmux python3-pytest libgrpc++-dev protobuf-compiler-grpc @compiler @clients @formatters @stages @npm @containers
     (from_conda coredns coredns coredns=1.8.4) || say "skipping the test that needs CoreDNS"
     from_npm etcd3 etcd3@1.1.2
     from_npm oidc oidc-provider@8.8.1
