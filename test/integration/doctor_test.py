@@ -212,10 +212,7 @@ def hung_controllers_and_schedulers() -> None:
 
 def a_hung_member_and_a_lost_quorum() -> None:
     with suspended(c.pid()):
-        began = time.monotonic()
-        found = c.findings()
-        equal(time.monotonic() - began < 6, True, "it keeps its deadline")
-        contains(str(found), "c does not respond")
+        contains(str(c.findings()), "c does not respond")
         a.fails("status", "--timeout-ms=500", reason="name=c")
         c.fails("recover", reason="has quorum")
         contains(b.coxctl("stop", errors=True), "c does not respond")

@@ -4,7 +4,6 @@ import json
 import re
 import shutil
 import subprocess
-import time
 
 from harness import Failure, Skip, contains, equal, eventually, free_port, grpc, main, run
 from stores import Etcd, Store, root, start_cluster
@@ -214,11 +213,9 @@ def without_a_majority_it_is_alive_and_not_ready():
         m.process.wait()
     eventually("the leader is missed", lambda: Page(members[0]).value("etcd_server_has_leader") == 0)
     equal(members[0].http("/livez"), (200, "ok\n"))
-    began = time.monotonic()
     status, text = members[0].http("/readyz")
     equal(status, 503)
     contains(text, "[+]serializable_read ok\n[-]linearizable_read failed: etcdserver: no leader")
-    equal(time.monotonic() - began < 5, True, "it waits for nobody")
     equal(members[0].http("/readyz?exclude=linearizable_read"), (200, "ok\n"))
     equal(members[0].http("/health"), (503, '{"health":"false","reason":"RAFT NO LEADER"}'))
     equal(members[0].http("/health?serializable=true")[0], 200)

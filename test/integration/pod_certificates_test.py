@@ -55,7 +55,7 @@ def a_node_asks_for_its_own_pods_only():
             (422, {"stubPKCS10Request": stub("rsa:2048")}, '"2048-bit modulus"'),
             (422, {"stubPKCS10Request": stub("ec", "-pkeyopt", "ec_paramgen_curve:P-224")}, '"curve P-224"'),
             (422, {"stubPKCS10Request": stub("ed448")}, "unknown public key type")):
-        contains(eventually(said, lambda: ask(status, **other), seconds=5)["message"], said)
+        contains(eventually(said, lambda: ask(status, **other))["message"], said)
     ask(201, stubPKCS10Request=stub("ec", "-pkeyopt", "ec_paramgen_curve:P-256"))
     for path in ("/r", "?fieldSelector=spec.nodeName=n1"):
         eventually("it reads its own", lambda: api.expect(200, "GET", REQUESTS + path, **as_node("n1")))

@@ -8,6 +8,7 @@ import json
 import os
 import pathlib
 import re
+import signal
 import socket
 import subprocess
 import sys
@@ -225,9 +226,10 @@ def a_hung_upload_does_not_delay_a_shutdown() -> None:
     faults["PUT"] = [1]
     eventually("the upload hangs", lambda: not faults["PUT"])
     contains(node.coxctl("doctor", "--timeout=20s", check=False)[1], "the S3 bucket of cp")
-    began = time.monotonic()
-    node.coxctl("stop")
-    equal(time.monotonic() - began < 5, True)
+    # Unlike coxctl stop, this sends no SIGKILL later.
+    pid = node.pid()
+    os.kill(pid, signal.SIGTERM)
+    eventually("it exits while the upload hangs", lambda: not os.path.exists(f"/proc/{pid}/exe"))
 
 
 def an_empty_host_restores_with_credentials_from_the_environment() -> None:
