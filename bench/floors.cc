@@ -1,4 +1,12 @@
-#include "bench/floors.h"
+// What a put alone cannot be faster than: the parts that it waits for, each by itself. Prints JSON
+// with the medians in milliseconds.
+//
+//   floors DIRECTORY
+//
+//   peer_ms       300 bytes over loopback TCP to another thread, and back
+//   fdatasync_ms  300 bytes written into a file in DIRECTORY that has its size already
+//   majority_ms   the same by three threads at once, a file each, as three members on one disk do:
+//                 from the first that begins to the second that is through
 
 #include <fcntl.h>
 #include <unistd.h>
@@ -18,7 +26,6 @@
 #include "base/error.h"
 #include "base/file.h"
 
-namespace bench {
 namespace {
 
 namespace asio = boost::asio;
@@ -29,7 +36,7 @@ constexpr int kRounds = 2000;
 using Clock = std::chrono::steady_clock;
 
 [[noreturn]] void give_up(const base::Error& error) {
-    std::cerr << "etcd_load: " << error.message << '\n';
+    std::cerr << "floors: " << error.message << '\n';
     std::exit(1);
 }
 
@@ -142,8 +149,8 @@ double majority_ms(const std::string& directory) {
 
 }  // namespace
 
-Floors measure_floors(const std::string& directory) {
-    return {peer_ms(), fdatasync_ms(directory), majority_ms(directory)};
+int main(int argc, char** argv) {
+    if (argc != 2) give_up(base::invalid_argument("usage: floors DIRECTORY"));
+    std::cout << "{\"peer_ms\":" << peer_ms() << ",\"fdatasync_ms\":" << fdatasync_ms(argv[1])
+              << ",\"majority_ms\":" << majority_ms(argv[1]) << "}\n";
 }
-
-}  // namespace bench

@@ -6,7 +6,11 @@
 Prints a table. Figures depend on the machine; only the two columns of one run compare.
 """
 import argparse
+import asyncio
+import base64
 import concurrent.futures
+import contextlib
+import http.client
 import json
 import os
 import pathlib
@@ -24,7 +28,7 @@ import time
 SOURCE = pathlib.Path(__file__).resolve().parents[1]
 COXCTL = str(SOURCE / "build/bin/coxctl")
 ETCD = str(SOURCE / ".cache/etcd/etcd") if (SOURCE / ".cache/etcd/etcd").exists() else "etcd"
-ETCD_LOAD = str(SOURCE / "build/bench/etcd_load")
+FLOORS = str(SOURCE / "build/bench/floors")
 GRPC_ECHO = str(SOURCE / "build/bench/grpc_echo")
 
 
@@ -57,7 +61,6 @@ SERIALIZABLE = frame(KEY + number(7, 1))
 # As kube-apiserver writes: if the key is what it was (here: it exists), put; otherwise get.
 COMPARE = number(1, 1) + number(2, 1) + data(3, b"bench/key")
 TXN = frame(data(1, COMPARE) + data(2, data(2, KEY + data(2, b"x" * 256))) + data(3, data(1, KEY)))
-RANGE = frame(data(1, b"r/") + data(2, b"r0"))
 
 
 def h2load(url, path, body, streams, requests):
@@ -89,14 +92,54 @@ class LoadFailed(SystemExit):
     """Ends the run, unless a part can go on without."""
 
 
-def etcd_load(mode, endpoints, *args):
-    command = [ETCD_LOAD, mode]
-    for e in endpoints:
-        command += ["--endpoint", e.removeprefix("http://")]
-    done = subprocess.run([*command, *map(str, args)], stdout=subprocess.PIPE, text=True, timeout=900)
+def bench_command(url: str, workload: str, clients: int, operations: int, *flags: object) -> list[str]:
+    """One row of coxctl bench, which keeps its keys."""
+    return [COXCTL, "bench", workload, "--endpoints", url, "--keep", "--timeout-ms", "60000", "-o", "json", *map(str, ["--clients", clients, "--operations", operations, *flags])]
+
+
+def fill(url: str, keys: int, value_bytes: int) -> tuple[str, float, float]:
+    """Puts new keys in transactions of 100. Returns their prefix, the keys per second, and the slowest transaction in ms."""
+    done = subprocess.run(bench_command(url, "put", 32, keys, "--batch", 100, "--value-bytes", value_bytes), capture_output=True, text=True, timeout=900)
     if done.returncode != 0:
-        raise LoadFailed(f"etcd_load {mode} against {', '.join(endpoints)} failed")
-    return json.loads(done.stdout)
+        raise LoadFailed(done.stderr)
+    [target] = json.loads(done.stdout)["targets"]
+    return target["prefix"], target["rows"][0]["per_second"], target["rows"][0]["latency_ms"]["max"]
+
+
+def get_p99_ms(url: str, prefixes: list[str], keys: int) -> float:
+    """Of 2,000 gets of random keys, of which fill() has put `keys` under each prefix. They use the JSON gateway."""
+    connection, took = http.client.HTTPConnection(url.removeprefix("http://"), timeout=60), []
+    for n in random.choices(range(keys), k=2000):
+        key = f"{random.choice(prefixes)}{n * 2654435761 % 2**32:08x}-{n}"
+        began = time.monotonic()
+        connection.request("POST", "/v3/kv/range", json.dumps({"key": base64.b64encode(key.encode()).decode()}))
+        if "kvs" not in json.load(connection.getresponse()):
+            raise LoadFailed(f"{url} has lost the key {key}")
+        took.append(1000 * (time.monotonic() - began))
+    return statistics.quantiles(took, n=100)[-1]
+
+
+def first_write_ms(urls: list[str]) -> float:
+    """Sends a put to each member every 5 ms, none of which waits for another, until one is acknowledged."""
+    async def put(url: str, acknowledged: asyncio.Future[float]) -> None:
+        body = b'{"key": "eA=="}'
+        with contextlib.suppress(OSError):
+            reader, writer = await asyncio.open_connection(*url.removeprefix("http://").split(":"))
+            with contextlib.closing(writer):
+                writer.write(b"POST /v3/kv/put HTTP/1.1\r\nHost: 127.0.0.1\r\nContent-Length: %d\r\n\r\n%s" % (len(body), body))
+                if b" 200 " in await reader.readline() and not acknowledged.done():
+                    acknowledged.set_result(time.monotonic())
+
+    async def race() -> float:
+        began, acknowledged, puts = time.monotonic(), asyncio.get_running_loop().create_future(), []
+        while not acknowledged.done():
+            if time.monotonic() > began + 60:
+                raise LoadFailed(f"{', '.join(urls)} acknowledged no put within 60 s")
+            puts += [asyncio.create_task(put(url, acknowledged)) for url in urls]
+            await asyncio.sleep(0.005)
+        return 1000 * (acknowledged.result() - began)
+
+    return asyncio.run(race())
 
 
 # --- the two systems
@@ -129,7 +172,7 @@ def wait_until_quiet(system):
 
 def seconds_until_it_answers(url, began):
     """Until a put to this member is acknowledged."""
-    etcd_load("first-write", [url])
+    first_write_ms([url])
     return time.monotonic() - began
 
 
@@ -234,7 +277,7 @@ def floors_ms(system):
     with subprocess.Popen([GRPC_ECHO], stdout=subprocess.PIPE, text=True) as echo:
         rate, _ = h2load("http://" + echo.stdout.readline().split()[-1], "/bench.Echo/Unary", PUT, 1, 5000)
         echo.kill()
-    floors = json.loads(subprocess.run([ETCD_LOAD, "floors", system.root], check=True, capture_output=True, text=True).stdout)
+    floors = json.loads(subprocess.run([FLOORS, system.root], check=True, capture_output=True, text=True).stdout)
     both = 1000 / rate + floors["peer_ms"]
     return both + floors["fdatasync_ms"], both + floors["majority_ms"]
 
@@ -264,7 +307,6 @@ def puts(system, options):
 
 def txns(system, options):
     url = system.urls[system.leader_index()]
-    etcd_load("fill", [url], "--keys", 1, "--prefix", "bench/key")
     h2load(url, "/etcdserverpb.KV/Put", PUT, 1, 1)
     yield "compare-and-put txns/s, 100 streams", median_of_three(url, "/etcdserverpb.KV/Txn", TXN, 100, int(30000 * options.scale))[0], True
 
@@ -301,13 +343,14 @@ def files_a_second(root, size, requests):
 def ranges(system, options):
     url = system.urls[system.leader_index()]
     pid = system.pid(system.leader_index())
-    etcd_load("fill", [url], "--keys", 10000, "--value-bytes", 1024, "--prefix", "r/")
+    prefix = fill(url, 10000, 1024)[0].encode()
+    interval = data(1, prefix) + data(2, prefix[:-1] + b"0")
     requests = max(20, int(300 * options.scale))
     before = cpu_seconds(pid)
-    yield "ranges/s of 10,000 keys x 1 KB, 10 streams", h2load(url, "/etcdserverpb.KV/Range", RANGE, 10, requests)[0], True
+    yield "ranges/s of 10,000 keys x 1 KB, 10 streams", h2load(url, "/etcdserverpb.KV/Range", frame(interval), 10, requests)[0], True
     yield "  the leader's CPU ms a range", (cpu_seconds(pid) - before) * 1000 / requests, False
     # Who asks for the same at the same time may share what is read. These do not: each has its own limit.
-    questions = [frame(data(1, b"r/") + data(2, b"r0") + number(3, 10000 + i)) for i in range(10)]
+    questions = [frame(interval + number(3, 10000 + i)) for i in range(10)]
     before = cpu_seconds(pid)
     with concurrent.futures.ThreadPoolExecutor(len(questions)) as pool:
         rates = [rate for rate, _ in pool.map(lambda body: h2load(url, "/etcdserverpb.KV/Range", body, 1, requests // 10), questions)]
@@ -329,15 +372,15 @@ def watch(system, options):
     watchers = 10000
     for puts, in_flight in ((max(30, int(200 * options.scale)), 1), (max(100, int(800 * options.scale)), 64)):
         cpu = cpu_seconds(pid)
-        load = subprocess.Popen([ETCD_LOAD, "watch", "--endpoint", system.urls[leader].removeprefix("http://"), "--watchers", str(watchers),
-                                 "--puts", str(puts), "--in-flight", str(in_flight)], stdout=subprocess.PIPE, text=True)
+        load = subprocess.Popen(bench_command(system.urls[leader], "watch", in_flight, puts, "--watchers", watchers, "--connections", 20),
+                                stdout=subprocess.PIPE, text=True)
         while load.poll() is None:
             peak = max(peak, resident_mb(pid))
             time.sleep(0.02)
         if load.returncode != 0:
-            sys.exit("etcd_load watch failed")
+            sys.exit("coxctl bench watch failed")
         how = "one put after the other" if in_flight == 1 else f"{in_flight} puts in flight"
-        yield f"events/s to {watchers:,} watchers, {how}", json.loads(load.stdout.read())["events_per_second"], True
+        yield f"events/s to {watchers:,} watchers, {how}", json.load(load.stdout)["targets"][0]["rows"][0]["per_second"], True
         yield f"  the leader's CPU s a million, {how}", (cpu_seconds(pid) - cpu) * 1e6 / (watchers * puts), False
     yield "  resident MB more at its peak", peak - memory, False
 
@@ -348,9 +391,9 @@ def failover(system, options):
         leader = system.leader_index()
         others = [u for i, u in enumerate(system.urls) if i != leader]
         system.kill(leader)
-        waits.append(etcd_load("first-write", others)["milliseconds"])
+        waits.append(first_write_ms(others))
         system.restart(leader)
-        etcd_load("first-write", [system.urls[leader]])
+        first_write_ms([system.urls[leader]])
         time.sleep(1)
     yield "leader killed to first write, ms (median)", statistics.median(waits), False
     yield "  the longest, ms", max(waits), False
@@ -358,8 +401,8 @@ def failover(system, options):
 
 def many_keys(system, options):
     leader = system.leader_index()
-    filled = etcd_load("fill", [system.urls[leader]], "--keys", options.keys, "--value-bytes", 256)
-    yield f"keys/s written, {options.keys:,} keys x 256 B in txns of 100", filled["keys_per_second"], True
+    _, rate, _ = fill(system.urls[leader], options.keys, 256)
+    yield f"keys/s written, {options.keys:,} keys x 256 B in txns of 100", rate, True
     time.sleep(2)
     yield "resident MB with them, leader", resident_mb(system.pid(leader)), False
     follower = (leader + 1) % 3
@@ -400,20 +443,21 @@ def run_check_perf(name, urls):
 
 def growth(system, options):
     """One member. Keys in no order, values of 4 KB that cannot be compressed, a gigabyte after the other; as many as it carries."""
-    rates, worst, slowest = [], 0, 0
+    rates, prefixes, worst, slowest = [], [], 0, 0
     for gigabyte in range(options.gigabytes):
         try:
-            filled = etcd_load("fill", system.urls, "--keys", (gigabyte + 1) << 18, "--from", gigabyte << 18, "--value-bytes", 4096, "--scattered")
-            got = etcd_load("read", system.urls, "--keys", (gigabyte + 1) << 18, "--reads", 2000, "--scattered")
+            prefix, rate, slowest_ms = fill(system.urls[0], 1 << 18, 4096)
+            prefixes.append(prefix)
+            p99_ms = get_p99_ms(system.urls[0], prefixes, 1 << 18)
         except LoadFailed as e:
             if not rates:
                 raise
             print(f"{system.name}: {gigabyte + 1} GB: {e}", file=sys.stderr, flush=True)
             break
-        rates.append(filled["keys_per_second"])
-        slowest = max(slowest, filled["slowest_ms"])
-        worst = max(worst, got["p99_ms"])
-        print(f"{system.name}: {gigabyte + 1} GB: {rates[-1]:.0f} keys/s, slowest {filled['slowest_ms']:.0f} ms, a get {got['p99_ms']:.2f} ms at the 99th percentile, {resident_mb(system.pid(0)):.0f} MB resident",
+        rates.append(rate)
+        slowest = max(slowest, slowest_ms)
+        worst = max(worst, p99_ms)
+        print(f"{system.name}: {gigabyte + 1} GB: {rates[-1]:.0f} keys/s, slowest {slowest_ms:.0f} ms, a get {p99_ms:.2f} ms at the 99th percentile, {resident_mb(system.pid(0)):.0f} MB resident",
               file=sys.stderr, flush=True)
     yield f"GB of 4 KB values carried, of {options.gigabytes}", len(rates), True
     yield "  keys/s, the first GB", rates[0], True

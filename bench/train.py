@@ -27,7 +27,7 @@ def run_workloads(build: pathlib.Path, scratch: pathlib.Path) -> None:
     run_benchmark("cluster.py --scenarios=workers --nodes=100 --pods-per-node=6 --settle=1 --reads=1", *paths)
     run_benchmark("scheduler.py --schedulers=coxswain --nodes=500 --pods=100")
     run_benchmark("writes.py --requests=200 --rounds=1", f"--build={build}")
-    store.COXCTL, store.ETCD_LOAD = str(build / "tools/coxctl"), str(build / "bench/etcd_load")
+    store.COXCTL = str(build / "tools/coxctl")
     store.measure_one(store.Coxswain, ["txns", "gets", "ranges", "watch"], argparse.Namespace(scale=0.1))
 
 

@@ -54,6 +54,15 @@ kv_server_lib = static_library('kvstore_server', joined ? run_command(join, sour
   dependencies: [kv_node_dep, kv_backup_dep, kv_password_dep, net_dep, dep_openssl, dep_json])
 kv_server_dep = declare_dependency(link_with: kv_server_lib, dependencies: [kv_node_dep, kv_backup_dep, kv_password_dep, net_dep, dep_openssl, dep_json])
 
+# Clients that record what they see under faults, and the checks of that history.
+sources = files('history/linearizable.cc', 'history/recording.cc', 'history/watch_validator.cc')
+kv_history_dep = declare_dependency(dependencies: base_dep,
+  link_with: static_library('kvstore_history', joined ? run_command(join, sources, check: true).stdout().strip().split('\n') : sources,
+    dependencies: base_dep))
+kv_history_clients_dep = declare_dependency(dependencies: [kv_history_dep, kv_proto_dep, net_dep],
+  link_with: static_library('kvstore_history_clients', 'history/clients.cc', override_options: small,
+    dependencies: [kv_history_dep, kv_proto_dep, net_dep]))
+
 kv_restore_lib = static_library('kvstore_restore', 'backup/checkpoint.cc', 'backup/restore.cc', 'backup/salvage.cc',
   dependencies: [kv_backup_dep, kv_replica_dep])
 kv_restore_dep = declare_dependency(link_with: kv_restore_lib, dependencies: [kv_backup_dep, kv_node_dep, kv_host_dep])

@@ -17,6 +17,13 @@ coxswain_exe = executable('coxswain', joined ? run_command(join, sources, check:
   link_args: '-Wl,-z,max-page-size=0x200000',
   dependencies: [program_dep, dep_jemalloc, dep_cli, lifecycle_dep, kv_server_dep, kv_host_dep, apiserver_dep, controllers_dep, hollow_nodes_dep, simulate_dep])
 
+# The clients that coxctl runs against a cluster.
+sources = files(
+  'coxctl/bench/command.cc', 'coxctl/bench/load.cc', 'coxctl/bench/report.cc',
+  'coxctl/chaos/chaos.cc', 'coxctl/chaos/command.cc', 'coxctl/chaos/counters.cc', 'coxctl/chaos/deployment.cc', 'coxctl/chaos/workload.cc')
+load_lib = static_library('coxctl_load', joined ? run_command(join, sources, check: true).stdout().strip().split('\n') : sources,
+  override_options: small, dependencies: [dep_cli, lifecycle_dep, kv_history_clients_dep])
+
 sources = files(
   'coxctl/admin_commands.cc', 'coxctl/balancer_commands.cc', 'coxctl/cluster_commands.cc', 'coxctl/coxctl.cc', 'coxctl/explain_command.cc',
   'coxctl/host_admin_commands.cc', 'coxctl/host_commands.cc', 'coxctl/import_commands.cc', 'coxctl/key_commands.cc',
@@ -24,6 +31,6 @@ sources = files(
   'coxctl/credential_commands.cc', 'coxctl/migrate_commands.cc', 'coxctl/store_client.cc', 'coxctl/top_command.cc',
   'coxctl/operation_commands.cc', 'coxctl/help.cc', 'coxctl/host_flags.cc')
 coxctl_exe = executable('coxctl', joined ? run_command(join, sources, check: true).stdout().strip().split('\n') : sources,
-  install: true, link_with: [describe_lib, migration_lib, worker_lib], override_options: small,
+  install: true, link_with: [describe_lib, load_lib, migration_lib, worker_lib], override_options: small,
   dependencies: [program_dep, dep_cli, lifecycle_dep, scheduler_dep, top_dep])
 alias_target('bin', coxswain_exe, coxctl_exe)

@@ -1,6 +1,6 @@
 // The validator itself: a faithful watch passes, and each way of lying breaks the rule it should.
 
-#include "test/history/watch_validator.h"
+#include "kvstore/history/watch_validator.h"
 
 #include <gmock/gmock.h>
 

@@ -1,7 +1,6 @@
 #!/usr/bin/env python3
-"""The manual is true: the examples of README.md and docs/install.md run, and docs/reference/ is current."""
+"""The manual is true: the examples of docs/install.md run, and docs/reference/ is current."""
 
-import atexit
 import difflib
 import os
 import pathlib
@@ -20,7 +19,6 @@ from harness import (
     kubectl_env,
     main,
     run,
-    scratch,
 )
 
 sys.path += [str(SOURCE / "tools"), str(SOURCE / "test/chaos")]
@@ -34,20 +32,12 @@ try:
 except Skip as reason:
     no_hosts = reason
 
-CLUSTER_UP = "build/bin/coxctl cluster up --dir build/cluster --haproxy --hollow-nodes 3"
 # Commands that cannot run in a test, and what runs instead. package_test.py covers the package.
 REPLACED = {
-    "tools/dev up": CLUSTER_UP,
-    "tools/dev test": "true",
     "tools/dev package": "true",
     "apt install ./coxswain_*.deb": "true",
-    # worker_node_test.py covers workers.
-    "tools/dev node && tools/dev package": "true",
-    "apt install ./build/coxswain*.deb": "true",
-    "coxctl init --worker": "true",
     "apt remove coxswain": "true",
 }
-work = pathlib.Path(scratch())
 env = kubectl_env(os.devnull)
 metrics = {}
 
@@ -63,7 +53,7 @@ def examples(page):
             command = line.split(" #")[0].strip()
             if command.startswith("export "):
                 exports += command + "\n"
-            elif command in REPLACED or command.startswith(("coxctl ", "kubectl ", "coxswain simulate ")):
+            elif command in REPLACED or command.startswith(("coxctl ", "kubectl ")):
                 yield command, exports + REPLACED.get(command, command)
             else:
                 raise Failure(f"{page}: cannot run {command!r}; add it to REPLACED in {__file__}")
@@ -76,22 +66,6 @@ def the_reference_is_current():
             raise Failure(
                 f"{page} is stale; run `tools/dev docs`, or `tools/generate_reference.py {BUILD}/tools`\n{difference}"
             )
-
-
-def the_readme_examples_run():
-    contains((SOURCE / "tools/dev").read_text().replace("$haproxy", "--haproxy"), CLUSTER_UP.split("build/cluster")[1])
-    for link, target in (("build/bin", BUILD / "tools"), (".cache/kubectl", pathlib.Path(KUBECTL).parent)):
-        (work / link).parent.mkdir()
-        (work / link).symlink_to(target)
-    (work / "examples").symlink_to(SOURCE / "examples")
-    atexit.register(run, COXCTL, "cluster", "down", "--dir", work / "build/cluster", check=False)
-    output = {}
-    for command, script in examples("README.md"):
-        verdict = " || test $? = 1" if "simulate check" in command else ""
-        output[command] = run("bash", "-ec", script + verdict, cwd=work, env=env)
-    equal(output["kubectl get nodes"].count("hollow-node-"), 3)
-    equal(output["coxctl list /registry/pods/ --cluster build/cluster"].count("/default/web-"), 5)
-    contains((work / "build/report.html").read_text(), "evictedPods")
 
 
 def new_host(number):
@@ -138,7 +112,6 @@ def the_metrics_reference_matches_a_running_server():
 main(
     [
         the_reference_is_current,
-        the_readme_examples_run,
         the_install_examples_run,
         the_metrics_reference_matches_a_running_server,
     ]

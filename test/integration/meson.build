@@ -35,10 +35,19 @@ foreach name : ['etcd_api', 'etcd_auth', 'member', 'leadership', 'etcd_breadth',
     'encryption_file', 'encryption_hosts', 'flow_control', 'handshakes', 'overload', 'sso', 'external_access', 'admission_config', 'admission_scope', 'server_files', 'dual_stack',
     'dual_stack_controllers', 'devices', 'upstream_flags', 'revocation', 'hardening', 'migration', 'migration_systemd', 'egress', 'limits', 'launchers', 'local_cluster', 'simulate',
     'simulate_inputs', 'simulate_model', 'simulate_check', 'simulate_gate', 'cluster_run', 'old_objects', 'write_semantics', 'api_surface', 'emulation',
-    'object_invariants', 'tenants']
+    'object_invariants', 'tenants', 'cluster_chaos', 'bench_etcd']
   test(name, in_own_network, args: [python.full_path(), files(name + '_test.py')], protocol: 'tap', timeout: 600,
     suite: ['integration'] + (name in sanitized ? ['asan'] : []), depends: [programs, also_runs.get(name, [])],
     env: integration_env, priority: name in long_ones ? 1 : 0)
+endforeach
+# README's examples, and the commands in them. They need only kubectl and HAProxy. An unoptimized server with sanitizers
+# cannot bear their load, so a sanitized coxctl runs with the release build's server.
+with_release_server = get_option('b_sanitize').contains('address') ? [coxctl_exe, meson.project_source_root() / 'build/tools/coxswain'] : []
+foreach name : ['readme', 'bench']
+  command = [python.full_path(), files(name + '_test.py')]
+  test(name, with_release_server.length() == 0 ? in_own_network : find_program('with_server'), suite: 'readme', protocol: 'tap', timeout: 600,
+    args: with_release_server.length() == 0 ? command : [with_release_server, in_own_network.full_path(), command],
+    depends: programs, env: integration_env)
 endforeach
 # What upstream's conformance tests check of a master, by their names.
 test('behaviours', in_own_network, args: [python.full_path(), files('../behaviours/run.py')], suite: 'integration', protocol: 'tap', timeout: 600,
@@ -57,7 +66,7 @@ foreach name : ['s3', 'vip', 'upgrade', 'addons']
 endforeach
 
 # A sanitized coxctl migrates to the release build's server. An unoptimized one cannot bear the test's load.
-if get_option('b_sanitize').contains('address')
+if with_release_server.length() > 0
   test('migration_coxctl', find_program('with_server'), suite: 'asan', protocol: 'tap', timeout: 900, env: integration_env, priority: 1,
-    args: [coxctl_exe, meson.project_source_root() / 'build/tools/coxswain', in_own_network.full_path(), python.full_path(), files('migration_test.py')])
+    args: [with_release_server, in_own_network.full_path(), python.full_path(), files('migration_test.py')])
 endif

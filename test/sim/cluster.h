@@ -26,7 +26,7 @@
 #include "test/sim/storms.h"
 #include "test/sim/watchers.h"
 #include "test/sim/world.h"
-#include "test/support/linearizable.h"
+#include "kvstore/history/linearizable.h"
 
 namespace sim {
 

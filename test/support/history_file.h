@@ -19,7 +19,7 @@
 #include <vector>
 
 #include "base/result.h"
-#include "test/support/linearizable.h"
+#include "kvstore/history/linearizable.h"
 
 namespace linearizable {
 

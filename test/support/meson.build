@@ -1,14 +1,11 @@
 # What several tests use, and its own tests.
-linearizable_lib = static_library('linearizable', 'linearizable.cc', dependencies: [base_dep])
-linearizable_dep = declare_dependency(link_with: linearizable_lib, dependencies: [base_dep])
-history_file_lib = static_library('history_file', 'history_file.cc', dependencies: [linearizable_dep, dep_json])
+history_file_lib = static_library('history_file', 'history_file.cc', dependencies: [kv_history_dep, dep_json])
 
 check_history = executable('check_history', 'check_history.cc',
-  link_with: history_file_lib, dependencies: [linearizable_dep, dep_json])
+  link_with: history_file_lib, dependencies: [kv_history_dep, dep_json])
 
-sources = files('linearizable_test.cc', 'history_file_test.cc')
-support_test = executable('support_test', joined ? run_command(join, sources, check: true).stdout().strip().split('\n') : sources,
-  link_with: history_file_lib, dependencies: [linearizable_dep, dep_json, dep_gtest])
+support_test = executable('support_test', 'history_file_test.cc',
+  link_with: history_file_lib, dependencies: [kv_history_dep, dep_json, dep_gtest])
 test('support', support_test, suite: 'unit', protocol: 'gtest', timeout: 180)
 
 # An API server on a store in memory, for tests of what watches and changes objects.

@@ -10,6 +10,8 @@
 #include "hosts/lifecycle/master_host.h"
 #include "hosts/lifecycle/systemd_unit.h"
 #include "base/version.h"
+#include "tools/coxctl/bench/command.h"
+#include "tools/coxctl/chaos/command.h"
 #include "tools/coxctl/cluster_commands.h"
 #include "tools/coxctl/explain_command.h"
 #include "tools/coxctl/help.h"
@@ -44,6 +46,8 @@ int main(int argc, char** argv) {
     tools::add_snapshot_commands(app, &exit_code);
     tools::add_snapshot_list_command(*app.get_subcommand("snapshot"), &exit_code);
     tools::add_import_command(app, &exit_code);
+    tools::add_bench_command(app, &exit_code);
+    tools::add_chaos_command(*app.get_subcommand("cluster"), &exit_code);
     tools::add_top_command(app, &exit_code);
     tools::add_explain_command(app, &exit_code);
     if (argc == 3 && std::string_view(argv[1]) == "__unit") {

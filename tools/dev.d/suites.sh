@@ -14,7 +14,7 @@ run_suite() {
     need $needs
     case $command/$name in
         */facts | */metrics-server | */micro) ;;
-        bench/*) need @clients; release bin bench/{api_load,etcd_load,flood,grpc_echo} ;;
+        bench/*) need @clients; release bin bench/{api_load,flood,floors,grpc_echo} ;;
         *) need @clients; release ;;
     esac
     [[ ${program:=$name.py} != *.py ]] || exec python3 "$directory/$program" "$@"
