@@ -2,6 +2,7 @@
 """Reads Meson's logs, and the TAP and GoogleTest output in them: says what failed and why, then `N passed, N failed[, N skipped]`.
 
 What failed stands at the end, because a long log's end is what is read, and what some machines keep. Exit code 1 when something failed or nothing ran.
+Before that, it names the tests that cost the most CPU time (tools/measure_cpu.py).
 If ALLOWED_SKIPS names a file, a skipped test that it does not list counts as failed.
 """
 import json
@@ -10,6 +11,7 @@ import re
 import sys
 
 LINES, WIDTH = 12, 400  # of each failure
+COSTLIEST = 10
 OK = re.compile(r"^\[       OK \]|^ok \d(?!.*# SKIP)")
 SKIPPED = re.compile(r"^\[  SKIPPED \] ([\w./]+) \(\d|^ok \d+ - (\S+).*# SKIP")
 BAD = re.compile(r"^\[  FAILED  \] [\w./]+ \(\d|^not ok \d")
@@ -41,8 +43,19 @@ def is_allowed_skip(name: str) -> bool:
         return name in allowed.read().splitlines()
 
 
+def print_costs(logs: list[str]) -> None:
+    costs = [(float(found[1]), path.split("/")[-3], test["name"].split(" / ")[-1])
+             for path in logs for test in map(json.loads, open(path))
+             if (found := re.search(r"CPU seconds: ([\d.]+)", test.get("stderr", "") + test.get("stdout", "")))]
+    if len(costs) > COSTLIEST:
+        print(f"The tests took {sum(cost[0] for cost in costs):.0f} s of CPU time. These cost the most:", file=sys.stderr)
+        for seconds, build, name in sorted(costs, reverse=True)[:COSTLIEST]:
+            print(f"{seconds:7.0f} s  {name} ({build})", file=sys.stderr)
+
+
 def main(paths):
     passed = failed = skipped = 0
+    print_costs([os.path.abspath(path) for path in paths if os.path.exists(path)])
 
     def report(title, lines):
         print("\n".join([f"FAILED: {title}", *(f"    {line[:WIDTH]}" for line in lines)]), file=sys.stderr)

@@ -96,7 +96,7 @@ def passes(build: pathlib.Path, tests: list[Test], selectors: list[str]) -> bool
     env = dict(os.environ)
     if selectors and tests[0].name == "behaviours":
         command.append("--test-args=" + " ".join(selectors))
-    elif selectors and tests[0].suite in ("integration", "asan"):
+    elif selectors and tests[0].suite in ("integration", "readme", "asan"):
         env["COXSWAIN_LAST_TEST"] = selectors[-1]
     elif selectors:
         env["GTEST_FILTER"] = ":".join(selectors)

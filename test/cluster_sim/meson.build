@@ -13,5 +13,6 @@ else
   stories += planted
 endif
 test('cluster-sim-stories', cluster_sim, suite: 'sim', args: files(stories), protocol: 'tap', timeout: 600)
+test('cluster-sim-few', cluster_sim, suite: 'seeds', args: ['--seeds', '3', '--seed', '1001', '--no-shrink'], protocol: 'tap', timeout: 600)
 seeds = get_option('optimization') == '0' ? ['--seeds', '40'] : ['--seeds', '150', '--twice']
 test('cluster-sim', cluster_sim, suite: 'sim', args: seeds + ['--no-shrink'], protocol: 'tap', timeout: 1800)

@@ -315,7 +315,7 @@ void check_pair(const std::vector<Stage>& stages, const fs::path& input) {
 TEST(Stages, DoWhatKwokPublishesOfItsOwn) {
     const char* source = std::getenv("COXSWAIN_SOURCE");
     const fs::path root = fs::path(source == nullptr ? "." : source) / ".cache/kwok/stage";
-    if (!fs::exists(root)) GTEST_SKIP() << "tools/dev test fetches them to " << root;
+    if (!fs::exists(root)) GTEST_SKIP() << "tools/dev setup fetches them to " << root;
     int files = 0;
     int pairs = 0;
     for (const auto& entry : fs::recursive_directory_iterator(root)) {

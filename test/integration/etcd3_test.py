@@ -16,7 +16,7 @@ lines = {}
 
 def the_client_runs():
     if shutil.which("node") is None or not os.path.isdir(PACKAGE):
-        raise Skip("no node, or the package was not fetched (tools/dev test does)")
+        raise Skip("no node, or the package was not fetched (tools/dev setup does)")
     start_cluster(members)
     done = subprocess.run(["node", str(SOURCE / "test/integration/etcd3_client.js"), str(PACKAGE), *[m.client for m in members]],
                           capture_output=True, text=True, timeout=120)

@@ -43,7 +43,7 @@ def pods_live():
 
 def kwoks_own_files_are_read():
     if not KWOK.exists():
-        raise Skip("tools/dev test fetches them, where there is Go")
+        raise Skip("tools/dev setup fetches them, where there is Go")
     files = [str(f) for part in ("node/fast", "node/chaos", "pod/general", "pod/chaos") for f in (KWOK / part).glob("*.yaml") if f.name != "kustomization.yaml"]
     theirs = Apart("kwok", 2, nodes=["--stages", ",".join(files), "--name-prefix", "kwok-"])
     eventually("nodes are ready", lambda: theirs.kubectl("get", "nodes", "--no-headers").split().count("Ready") == 2)

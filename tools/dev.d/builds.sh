@@ -7,7 +7,7 @@ PROFILE=""  # of PGO=1, once release has trained it
 configure() {
     local dir=$1 options
     local sanitizers=("-Db_sanitize=address,undefined" -Dplanted_bugs=true -Dfuzz=true)
-    # Warnings take time, and the release build reports them.
+    # The builds that CI compiles in full, build and build-asan, report the warnings.
     local quickly="-Dcpp_args=-w ${CXXFLAGS:-}"
     case $dir in
         # conda-forge has only shared libraries.
@@ -17,7 +17,7 @@ configure() {
         build-quick) options=(-Doptimization=0 -Db_staticpic=false ${CONDA:+-Dtests=disabled}) ;;
         build-dev) options=(-Doptimization=0 -Djoined=false -Db_pch=true) ;;
         build-lint) options=(-Doptimization=0 -Djoined=false) ;;
-        build-asan) options=(-Doptimization=0 "${sanitizers[@]}" "$quickly") ;;
+        build-asan) options=(-Doptimization=0 "${sanitizers[@]}") ;;
         build-tsan) options=(-Doptimization=0 -Db_sanitize=thread "$quickly") ;;
         build-races) options=(-Doptimization=1 -Db_sanitize=thread "$quickly -g1") ;;
         # Tracing comparisons does not help a grammar.
@@ -83,7 +83,7 @@ link_programs() {
 train() {
     [ -z "$CONDA" ] || usage "PGO=1 is not supported with TOOLCHAIN=conda"
     need nghttp2-server @clients @sanitizers
-    compile build-train bin bench/api_load bench/etcd_load
+    compile build-train bin bench/api_load
     # Ninja does not track the profile's contents, so each one has another name.
     PROFILE=$PWD/build-train/$(cat build-train/tools/coxswain bench/*.py | md5sum | cut -c1-12).profdata
     [ ! -f "$PROFILE" ] || return 0
