@@ -96,6 +96,11 @@ class WatchSession final : public WatchSink, public std::enable_shared_from_this
             if (request.has_create_request()) {
                 // For each watch anew: tokens expire, and roles change while a stream is open.
                 auto caller = co_await self->gate_->caller(self->stream_);
+                // Clients retry a stream that is unavailable, but not a watch that is canceled.
+                if (!caller && caller.error().code == base::Code::kUnavailable) {
+                    self->close();
+                    co_return self->stream_->finish(caller.error());
+                }
                 self->create(request.create_request(), caller);
             }
             self->handle(request);

@@ -6,8 +6,9 @@ import json
 import pathlib
 import shutil
 import urllib.request
+from concurrent.futures import ThreadPoolExecutor
 
-from harness import contains, equal, eventually, free_port, main
+from harness import contains, equal, eventually, free_port, grpc, main, run
 from stores import Store, coxctl, endpoints, hashes, initial_cluster, root
 
 
@@ -147,6 +148,56 @@ def a_restarted_member_replays_its_log_before_it_responds():
     member.kill()
 
 
+def a_new_member_serves_nothing_until_it_has_caught_up():
+    """The leader dials the peer URL that the new member has registered, but it listens elsewhere at first."""
+    old, new = Store("has-data"), Store("lacks-data")
+    start(old)
+    for command in "put key secret", "user add root:pw", "user grant-role root root":
+        old.etcdctl(*command.split())
+    old.etcdctl("member", "add", "lacks-data", "--learner", "--peer-urls", "http://" + new.peer)
+    registered, new.peer = new.peer, f"127.0.0.1:{free_port()}"
+    new.start("--join", endpoints([old]), "--advertise-peer", "http://" + registered)
+    eventually("it listens", lambda: run("curl", "-s", "--noproxy", "*", f"{new.client}/livez") == "ok\n")
+    old.etcdctl("auth", "enable")
+
+    read = "KV/Range", b"\x0a\x03key\x38\x01"
+    calls = [read, ("Maintenance/Snapshot", None), ("Watch/Watch", None), ("Lease/LeaseLeases", b"")]
+
+    def response_to(call):
+        return grpc(new.client, "/etcdserverpb." + call[0], call[1])
+
+    def is_unavailable(response):
+        equal(response[:2], ([], 14))
+        contains(response[2], "has not caught up")
+
+    # The first calls wait for the data in vain, and later ones fail at once.
+    watch = '{"create_request": {"key": "a2V5"}}'
+    with ThreadPoolExecutor() as pool:
+        held = pool.submit(run, "curl", "-sm30", "--noproxy", "*", f"{new.client}/v3/watch", "-d", watch, check=False)
+        for response in pool.map(response_to, calls[:2]):
+            is_unavailable(response)
+        contains(held.result()[1], "has not caught up")
+        equal("created" in held.result()[1], False)
+    for call in calls:
+        is_unavailable(response_to(call))
+    equal(response_to(("Maintenance/Status", b""))[1], 0)
+
+    new.stop()
+    new.peer = registered
+    new.start()
+    get = "get", "key", "--consistency=s", "--print-value-only"
+    eventually("it has caught up", lambda: "user name is empty" in response_to(read)[2])
+    eventually("it has published itself", lambda: new.client in old.etcdctl("member", "list", "--user=root:pw"))
+    old.etcdctl("auth", "disable", "--user=root:pw")
+    eventually("it follows", lambda: new.etcdctl(*get) == "secret\n")
+    # From now on it needs no leader.
+    new.stop()
+    old.kill()
+    new.start()
+    eventually("a stale read", lambda: new.etcdctl(*get) == "secret\n")
+    new.kill()
+
+
 def followers_forward_over_the_peer_port():
     members = restored("closed", "right", "right", "right")
     for member in members:
@@ -169,6 +220,7 @@ main(
         a_copy_of_wrong_data_does_not_outvote_the_good_member,
         nothing_is_replaced_until_the_alarm_is_disarmed,
         a_restarted_member_replays_its_log_before_it_responds,
+        a_new_member_serves_nothing_until_it_has_caught_up,
         followers_forward_over_the_peer_port,
     ]
 )
