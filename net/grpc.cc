@@ -388,7 +388,9 @@ ServerHandlers GrpcService::handlers(ServerHandlers others) {
         if (!is_grpc(exchange)) {
             return shared->wants_whole_body && shared->wants_whole_body(exchange);
         }
-        return impl->streaming.find(exchange.target()) == impl->streaming.end();
+        // on_request rejects other methods, also for a stream that would need no request message.
+        return exchange.method() != "POST" ||
+               impl->streaming.find(exchange.target()) == impl->streaming.end();
     };
     out.on_request = [impl, shared, other_limit](const std::shared_ptr<Exchange>& exchange,
                                                  std::string_view body) {

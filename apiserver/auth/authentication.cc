@@ -3,6 +3,7 @@
 #include <openssl/crypto.h>
 
 #include "api/bootstrap_token.h"
+#include "api/ip.h"
 #include "api/proto/core_v1_config.pb.h"
 #include "api/service_account.h"
 #include "api/status.h"
@@ -19,6 +20,15 @@
 namespace apiserver {
 
 namespace {
+
+// Whether a browser has sent the request for a page from another machine. Some WebSocket libraries
+// send the server's own address, which is on loopback with --insecure.
+bool is_remote_origin(std::string_view origin) {
+    if (origin.empty()) return false;
+    const std::string host = net::Endpoint::parse(origin).value_or(net::Endpoint()).host;
+    return host != "localhost" && host != "::1" &&
+           !(host.starts_with("127.") && api::read_ip(host));
+}
 
 std::int64_t seconds_now() {
     return std::chrono::duration_cast<std::chrono::seconds>(api::wall_now().time_since_epoch())
@@ -223,7 +233,13 @@ base::Task<Authenticated> Authentication::authenticate_own_token(Worker* worker,
 base::Task<User> Authentication::authenticate(Worker* worker, RequestContext* context) {
     const auto& exchange = context->exchange;
     const std::string& path = context->info.path;
-    if (options_.insecure) co_return User::internal("insecure");
+    if (options_.insecure) {
+        if (is_remote_origin(exchange->header("origin")))
+            co_return base::Error(base::Code::kPermissionDenied,
+                                  "with --insecure, the API server rejects requests from web "
+                                  "pages; send this one without the header Origin");
+        co_return User::internal("insecure");
+    }
     const flow::PhaseScope phase(flow::Phase::kAuthentication);
     if (const auto& peer = exchange->peer(); peer && peer->is_front_proxy)
         if (auto user = proxied_user(options_.authentication.front_proxy, *peer,

@@ -10,6 +10,7 @@ import time
 
 import harness
 from harness import COXCTL, COXSWAIN, Failure, contains, equal, eventually, free_port, main, run
+from stores import Store, spawn
 
 QUOTA = 16 << 20
 root = tempfile.mkdtemp(prefix="coxswain-test-")
@@ -191,6 +192,49 @@ def there_is_nothing_to_downgrade_to():
     equal(grpc("/etcdserverpb.Maintenance/Downgrade", b"\x08\x02")[1], 9)
 
 
+def a_web_page_can_neither_write_nor_read():
+    def status(path, *flags, body=None):
+        if body is not None:
+            with open(root + "/body", "wb") as file:
+                file.write(body)
+            flags += ("--data-binary", f"@{root}/body")
+        return run("curl", "-sm20", "--noproxy", "*", "-o", root + "/response", "-w", "%{http_code}", *flags, client + path)
+
+    put = b'{"key": "cGFnZQ==", "value": "eA=="}'
+    as_grpc, rebound = ("-H", "Content-Type: application/grpc"), ("-H", "Host: page.example")
+    for protocol in "--http1.1", "--http2-prior-knowledge":
+        for page in (("-H", "Origin: https://page.example", "-H", "Content-Type: text/plain"), ("-H", "Origin: null"),
+                     ("-H", "Origin: http://page.example", *rebound), ("-H", "Sec-Fetch-Site: cross-site")):
+            equal(status("/v3/kv/put", protocol, *page, body=put), "403", page)
+        # After DNS rebinding, a page may set any content type, and its GET has no Origin.
+        page = protocol, "-H", "Origin: http://page.example", *rebound, *as_grpc
+        equal(status("/etcdserverpb.KV/Put", *page, body=b"\0\0\0\0\x06\x0a\x04page"), "403")
+        equal(status("/etcdserverpb.Maintenance/Snapshot", *page, "-XPOST"), "403")
+        equal(status("/etcdserverpb.Maintenance/Snapshot", protocol, *rebound, *as_grpc), "405")
+        equal(status("/v3/kv/range", protocol, *rebound), "501")
+    equal(status("/v3/watch", "-H", "Origin: null", "-H", "Connection: Upgrade", "-H", "Upgrade: websocket"), "403")
+    contains(run("cat", root + "/response"), "rejects requests from web pages")
+    equal(etcdctl("get", "page"), "")
+    equal(status("/metrics", "-H", "Sec-Fetch-Site: cross-site"), "200", "a link in a dashboard")
+    equal(status("/v3/kv/put", *rebound, "-H", "Sec-Fetch-Mode: cors", body=put), "200", "as from Node.js")
+    equal(etcdctl("get", "page"), "page\nx\n")
+
+
+def a_web_page_cannot_write_through_an_insecure_api_server():
+    api, store = f"127.0.0.1:{free_port()}", Store("behind-api").start()
+    server = spawn([COXSWAIN, "apiserver", "--insecure", "--store", store.client, "--listen-api", api], "api.log")
+
+    def create(origin):
+        return run("curl", "-sm20", "--noproxy", "*", "-o", "/dev/null", "-w", "%{http_code}", "-H", f"Origin: {origin}", "-H", "Content-Type:",
+                   "-d", '{"metadata": {"generateName": "page"}}', api + "/api/v1/namespaces")
+
+    eventually("a WebSocket library's Origin is accepted", lambda: create("http://" + api) == "201", 60)
+    for origin in "https://page.example", "null", "http://127.0.0.1.page.example:6443":
+        equal(create(origin), "403", origin)
+    server.kill()
+    store.kill()
+
+
 def history_goes_by_itself():
     stop()
     code, out = run(COXSWAIN, "store", "--insecure", "--data-dir", root + "/d", "--listen-client", client, "--auto-compaction-retention", "1x", check=False)
@@ -210,4 +254,5 @@ def history_goes_by_itself():
 
 main([limits_are_flags, a_full_quota_stops_writes_only, room_is_made_and_the_alarm_disarmed,
       corruption_by_hand_stops_writes_until_it_is_disarmed, health_by_grpc, a_streamed_range_is_the_unary_one_in_pieces,
-      there_is_nothing_to_downgrade_to, history_goes_by_itself])
+      there_is_nothing_to_downgrade_to, a_web_page_can_neither_write_nor_read, a_web_page_cannot_write_through_an_insecure_api_server,
+      history_goes_by_itself])

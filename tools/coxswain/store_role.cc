@@ -30,6 +30,7 @@
 #include "kvstore/node.h"
 #include "kvstore/remote_client.h"
 #include "kvstore/replica/host.h"
+#include "kvstore/server/browser_guard.h"
 #include "kvstore/server/etcd_service.h"
 #include "kvstore/server/json_gateway.h"
 #include "kvstore/server/jwt.h"
@@ -265,7 +266,7 @@ struct StoreRole::Impl {
             std::optional<net::ServerTls> tls;
             if (config.uses_tls(where)) tls = client_port_tls(config);
             TRY_VOID(listen_on("--listen-client", where, std::move(tls),
-                               service->handlers(std::move(others))));
+                               kvstore::without_web_pages(service->handlers(std::move(others)))));
         }
         for (const auto& url : config.store.listen_metrics) {
             net::ServerHandlers monitoring;
