@@ -87,7 +87,7 @@ RunbookPage promotion(const RunbookFacts& facts, const RunbookFacts::Master& sta
     page.after =
         "Writes that the standby had not replicated are lost. Run the printed join command on the "
         "other control-plane hosts. On a node of the old cluster, run `coxctl leave --force` "
-        "first.";
+        "first, with `--delete-cluster` if it was the only one.";
     end_recovery(facts, &page);
     return page;
 }

@@ -8,7 +8,9 @@ import os
 import pathlib
 import re
 import shutil
+import signal
 import subprocess
+import threading
 
 from harness import (
     COXCTL,
@@ -151,6 +153,26 @@ def import_is_rejected_while_controllers_run():
     rejected("controllers are running", "import", "--from-snapshot", root / "snapshot.db", "--force")
 
 
+def doctor_does_not_take_a_paused_node_for_another_cluster():
+    pid = int((host / "state/pid").read_text())
+    # The first probe times out after a fifth of the time, and a later one gets a response.
+    os.kill(pid, signal.SIGSTOP)
+    resume = threading.Timer(1.5, os.kill, (pid, signal.SIGCONT))
+    resume.start()
+    output = coxctl("doctor", "--timeout=5s", check=False)[1]
+    resume.join()
+    equal("cut off" in output or "leave --force" in output, False, output)
+
+
+def force_alone_does_not_delete_the_only_copy():
+    rejected("add --delete-cluster", "leave", "--force")
+    coxctl("stop")
+    rejected("add --delete-cluster", "leave", "--force")
+    rejected("add --delete-cluster", "leave", "--force", "--dry-run")
+    coxctl("start")
+    contains(admin("get", "namespaces"), "team")
+
+
 def a_restore_never_reuses_revisions():
     def next_revision():
         return int(admin("create", "configmap", os.urandom(4).hex(), "-o", "jsonpath={.metadata.resourceVersion}"))
@@ -158,7 +180,7 @@ def a_restore_never_reuses_revisions():
     key = (host / "cluster.key").read_text().strip()
     coxctl("recover", "--force", "--masters", 1)
     seen = max(next_revision() for _ in range(5))
-    coxctl("leave", "--force")
+    coxctl("leave", "--force", "--delete-cluster")
     shutil.rmtree(host)
     coxctl("restore", root / "snapshot.db", "--cluster-key", key, *WHERE)
     equal(next_revision() > seen, True)
@@ -278,6 +300,8 @@ main(
         restart_checks_the_contents_of_every_file,
         coxctl_reads_kubeconfigs_as_kubectl_does,
         import_is_rejected_while_controllers_run,
+        doctor_does_not_take_a_paused_node_for_another_cluster,
+        force_alone_does_not_delete_the_only_copy,
         a_restore_never_reuses_revisions,
         the_config_file_drops_nothing_silently,
         the_unit_is_sandboxed_and_escapes_its_paths,

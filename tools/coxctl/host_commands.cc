@@ -31,6 +31,7 @@
 #include "hosts/lifecycle/worker/service.h"
 #include "hosts/lifecycle/worker/worker_host.h"
 #include "kvstore/admin/find_identity.h"
+#include "kvstore/admin/known_peers.h"
 #include "kvstore/proto/rpc.pb.h"
 #include "tools/coxctl/store_client.h"
 
@@ -314,6 +315,14 @@ base::Status join() {
 
 // --- leave
 
+base::Status check_cluster_may_be_deleted() {
+    if (flags.yes) return {};
+    return base::Error(base::Code::kFailedPrecondition,
+                       "this is the cluster's only control-plane node; add --delete-cluster to "
+                       "delete it and all cluster data. That also deletes cluster.key: save it "
+                       "first, or no snapshot can be restored");
+}
+
 // Takes it out of the store.
 base::Status leave_store(const MasterHost& host, bool only_checks) {
     TRY(const Target store, host_target(host));
@@ -330,17 +339,27 @@ base::Status leave_store(const MasterHost& host, bool only_checks) {
     if (own == nullptr) return {};
     if (list->members_size() > 1)
         return only_checks ? base::Status() : remove_member(store, own->id());
-    if (flags.yes) return {};
-    return base::Error(base::Code::kFailedPrecondition,
-                       "this is the cluster's only control-plane node; add --delete-cluster to "
-                       "delete it and all cluster data. That also deletes cluster.key: save it "
-                       "first, or no snapshot can be restored");
+    return check_cluster_may_be_deleted();
+}
+
+// By its own member's list, or else by the last one that the member saved. A host that has not
+// finished joining or migrating has neither.
+bool is_only_voter(const MasterHost& host) {
+    if (host.is_standby() || host.settings().value_or(Spec()).contains("migration-etcd-server"))
+        return false;
+    if (const auto nodes = list_nodes(host, host.client_url(), base::Millis(1000)))
+        return std::ranges::all_of(*nodes, [&](const ClusterNode& node) {
+            return node.is_learner || node.name == host.name() || node.peer_url == host.peer_url();
+        });
+    const auto peers = read_known_peers(host.files().path(kKnownPeersFile));
+    return peers && peers->client_urls.empty();
 }
 
 base::Status leave() {
     if (is_only_worker()) return on_worker("remove", leave_worker);
     TRY(const MasterHost host, flags.force ? MasterHost::open_for_removal(flags.host.directory)
                                            : MasterHost::open(flags.host.directory));
+    if (flags.force && is_only_voter(host)) TRY_VOID(check_cluster_may_be_deleted());
     base::Result<std::unique_ptr<ClusterLock>> lock = nullptr;
     if (!flags.force) {
         TRY_VOID(leave_store(host, true));
@@ -593,7 +612,8 @@ void add_host_commands(CLI::App& app, int* exit_code) {
                    "Also delete the data of this worker's local PersistentVolumes.");
     last->add_flag("--force", flags.force,
                    "Do not contact the cluster. If it still exists, it keeps this node as a member "
-                   "until coxctl member remove.");
+                   "until coxctl member remove. The only control-plane node also needs "
+                   "--delete-cluster.");
 }
 
 }  // namespace tools

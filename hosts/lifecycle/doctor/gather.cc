@@ -107,6 +107,8 @@ class Gatherer {
             if (auto theirs = list_nodes(host_, url, prober_.time_left() / 5))
                 nodes = std::move(theirs);
         }
+        // One timeout may be a pause of this host.
+        if (!nodes) nodes = list_nodes(host_, host_.client_url(), prober_.time_left() / 2);
         return nodes;
     }
 
@@ -221,10 +223,14 @@ class Gatherer {
                });
     }
 
-    // Members that do not respond to this node may have a quorum without it.
-    void look_for_quorum(const std::set<std::string>& silent) {
+    // Members that do not respond to this node may have a quorum without it. The cure can delete
+    // this node's data, so a late response of this node, also through the VIP, must not count.
+    void look_for_quorum(std::set<std::string> silent) {
         if (silent.empty() || std::ranges::any_of(members_, has_quorum)) return;
-        if (const auto live = find_live_cluster(host_, silent, prober_.time_left() / 2))
+        silent.erase(host_.client_url());
+        const auto live = find_live_cluster(host_, silent, prober_.time_left() / 2);
+        if (live && !http_get(host_.client_url() + "/readyz/linearizable_read",
+                              host_.tls().client(), prober_.time_left() / 2))
             facts_.live_cluster = *live;
     }
 
