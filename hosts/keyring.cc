@@ -137,10 +137,23 @@ base::Result<bool> repair_dates(Authorities* all, Clock::time_point now) {
     return changed;
 }
 
+// A clock that is far ahead makes every CA look expired, and nodes may trust only those. So no clock
+// is read here: the newest CAs must all date from after the expiry. A jump of a clock creates only
+// one of them, and any node with a correct clock moves its date back (repair_dates).
+constexpr std::size_t kWitnesses = 3;
+base::Result<bool> is_oldest_long_expired(const Authorities& all) {
+    TRY(const auto oldest, net::parse_certificate(all.back().pair.certificate));
+    for (std::size_t i = 0; i < kWitnesses; ++i) {
+        TRY(const auto later, net::parse_certificate(all[i].pair.certificate));
+        if (later.not_before <= oldest.not_after) return false;
+    }
+    return true;
+}
+
 base::Result<bool> renew(Authorities* all, const char* kind, const Lifetimes& lifetimes,
                          Clock::time_point now, bool at_once) {
     TRY(bool changed, repair_dates(all, now));
-    TRY(auto newest, net::parse_certificate(all->front().pair.certificate));
+    TRY(const auto newest, net::parse_certificate(all->front().pair.certificate));
     if (at_once || (!is_adopted_ca(newest) && now >= newest.not_after - lifetimes.authority / 2)) {
         Authority next;
         TRY(next.pair, net::make_ca(new_name(kind), lifetimes.authority));
@@ -148,14 +161,11 @@ base::Result<bool> renew(Authorities* all, const char* kind, const Lifetimes& li
             TRY(next.by_last, net::cross_sign(all->front().pair, next.pair.certificate));
         }
         all->insert(all->begin(), std::move(next));
-        TRY(newest, net::parse_certificate(all->front().pair.certificate));
         changed = true;
     }
-    // A clock that is far ahead makes every older CA look expired. Nodes may trust only those, so
-    // they stay until the newest has been in use for as long as a certificate lasts.
-    while (all->size() > 1 && now >= newest.not_before + lifetimes.certificate) {
-        TRY(const auto oldest, net::parse_certificate(all->back().pair.certificate));
-        if (oldest.not_after > now) break;
+    while (all->size() > kWitnesses) {
+        TRY(const bool is_over, is_oldest_long_expired(*all));
+        if (!is_over) break;
         all->pop_back();
         all->back().by_last.clear();
         changed = true;
@@ -163,10 +173,19 @@ base::Result<bool> renew(Authorities* all, const char* kind, const Lifetimes& li
     return changed;
 }
 
+// A server rejects such a chain when it reloads the file.
+bool has_expired_certificate(std::string_view pem, Clock::time_point now) {
+    constexpr std::string_view kBegin = "-----BEGIN CERTIFICATE-----";
+    for (auto at = pem.find(kBegin); at != pem.npos; at = pem.find(kBegin, at + 1))
+        if (const auto info = net::parse_certificate(pem.substr(at)); info && info->not_after <= now)
+            return true;
+    return false;
+}
+
 std::string chain_of(const Authorities& authorities) {
     std::string out;
     for (const Authority& a : authorities)
-        out += a.by_last;
+        if (!has_expired_certificate(a.by_last, Clock::now())) out += a.by_last;
     return out;
 }
 
@@ -306,6 +325,7 @@ bool is_due(const Authorities& authorities, std::string_view certificate,
         info->dns_names != spec.dns_names || info->ip_addresses != spec.ip_addresses)
         return true;
     if (info->not_before > now) return true;
+    if (authority->not_after > now && has_expired_certificate(certificate, now)) return true;
     // Or has a longer one than it should: the lifetime was changed.
     const auto slack = spec.validity / 10;
     return (now >= info->not_after - spec.validity / 2 && info->not_after < authority->not_after) ||

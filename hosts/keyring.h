@@ -95,8 +95,9 @@ std::string_view handover_of(std::string_view sealed);
 // its key and name, so members may do this independently of each other.
 base::Status repair_dates(Keyring* keyring, Clock::time_point now);
 
-// Repairs dates, drops authorities that have ended, and puts a new one before one that has less
-// than half of its time left, or before any with `at_once`. Answers whether anything changed.
+// Repairs dates, and puts a new authority before one that has less than half of its time left, or
+// before any with `at_once`. `now` deletes nothing: a CA is deleted once three later ones date from
+// after its expiry. Answers whether anything changed.
 // An adopted CA is replaced only with `at_once`: it may be unable to cross-sign a successor, and a
 // rollback of the migration needs it.
 base::Result<bool> renew(Keyring* keyring, const Lifetimes& lifetimes, Clock::time_point now,

@@ -1,6 +1,7 @@
 #include "apiserver/proxy/front_proxy.h"
 
 #include <algorithm>
+#include <boost/algorithm/string/replace.hpp>
 #include <boost/json.hpp>
 
 #include "api/codec/bounded.h"
@@ -28,6 +29,12 @@ bool ends_within(std::string_view certificate, std::chrono::hours time,
                  std::chrono::system_clock::time_point now) {
     const auto info = net::parse_certificate(certificate);
     return !info || info->not_after < now + time;
+}
+
+// Such a certificate was dated by a clock that was ahead.
+bool is_not_valid_yet(std::string_view certificate, std::chrono::system_clock::time_point now) {
+    const auto info = net::parse_certificate(certificate);
+    return info && info->not_before > now;
 }
 
 // Adds `wanted` to a JSON list of strings. Text that is not such a list is replaced.
@@ -90,8 +97,10 @@ base::Task<FrontProxyAuthority> read_or_make(kvstore::Client* store) {
             // One that cannot be parsed is replaced.
             if (auto read = FrontProxyAuthority::from_json(value)) present = *read;
         }
-        if (present && !present->is_due(now)) co_return std::move(*present);
-        CO_TRY(auto next, FrontProxyAuthority::make(present ? &*present : nullptr, now));
+        const bool is_early = present && is_not_valid_yet(present->pair.certificate, now);
+        if (present && !is_early && !present->is_due(now)) co_return std::move(*present);
+        CO_TRY(auto next, is_early ? present->redated(now)
+                                   : FrontProxyAuthority::make(present ? &*present : nullptr));
         pb::TxnRequest put = put_at(revision, next.to_json());
         CO_TRY(const auto written, co_await store->txn(std::move(put)));
         if (written.succeeded()) co_return next;
@@ -137,11 +146,22 @@ base::Result<FrontProxyAuthority> FrontProxyAuthority::from_json(std::string_vie
 }
 
 base::Result<FrontProxyAuthority> FrontProxyAuthority::make(
-    const FrontProxyAuthority* last, std::chrono::system_clock::time_point now) {
+    const FrontProxyAuthority* last) {
     FrontProxyAuthority out;
     TRY(out.pair, net::make_ca("front-proxy-ca"));
     out.believed = out.pair.certificate;
-    if (last != nullptr) out.believed += unexpired_certificates(last->believed, now);
+    if (last == nullptr) return out;
+    // Not by this server's clock, which may be years ahead.
+    if (const auto info = net::parse_certificate(last->pair.certificate))
+        out.believed += unexpired_certificates(last->believed, info->not_before);
+    return out;
+}
+
+base::Result<FrontProxyAuthority> FrontProxyAuthority::redated(
+    std::chrono::system_clock::time_point now) const {
+    FrontProxyAuthority out = *this;
+    TRY(out.pair.certificate, net::redate_ca(pair, now));
+    boost::replace_first(out.believed, pair.certificate, out.pair.certificate);
     return out;
 }
 
@@ -162,6 +182,7 @@ base::Task<void> FrontProxy::refresh(bool has_backends) {
     if (!options_.client_certificate.empty()) co_return co_await publish(std::move(configured));
     CO_TRY(const auto authority, co_await read_or_make(&registry_.store()));
     const bool is_old = signed_by_ != authority.pair.certificate ||
+                        is_not_valid_yet(identity_.certificate, api::wall_now()) ||
                         ends_within(identity_.certificate, kYear / 2, api::wall_now());
     if (is_old) {
         net::CertificateSpec spec;

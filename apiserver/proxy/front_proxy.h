@@ -41,14 +41,15 @@ class FrontProxy {
 // What the store has of the authority.
 struct FrontProxyAuthority {
     net::KeyPair pair;
-    std::string believed;  // its certificate, and those before it that have not ended
+    std::string believed;  // its certificate, and the earlier ones that may still be valid
 
     std::string to_json() const;
     // DataLoss for what is none.
     static base::Result<FrontProxyAuthority> from_json(std::string_view text);
     // One that follows `last`, which may be null.
-    static base::Result<FrontProxyAuthority> make(const FrontProxyAuthority* last,
-                                                  std::chrono::system_clock::time_point now);
+    static base::Result<FrontProxyAuthority> make(const FrontProxyAuthority* last);
+    // The same CA and key, valid from `now`.
+    base::Result<FrontProxyAuthority> redated(std::chrono::system_clock::time_point now) const;
     bool is_due(std::chrono::system_clock::time_point now) const;
 };
 

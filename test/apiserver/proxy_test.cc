@@ -266,15 +266,21 @@ TEST(PassedPage, HasLinksThatLeadThroughTheProxy) {
 TEST(FrontProxyAuthority, IsFollowedByAnotherInTime) {
     const auto now = std::chrono::system_clock::now();
     constexpr auto kYear = std::chrono::hours(24 * 365);
-    const auto first = FrontProxyAuthority::make(nullptr, now);
+    const auto first = FrontProxyAuthority::make(nullptr);
     ASSERT_TRUE(first);
     EXPECT_FALSE(first->is_due(now));
     EXPECT_TRUE(first->is_due(now + 9 * kYear));
-    const auto second = FrontProxyAuthority::make(&*first, now);
+    const auto second = FrontProxyAuthority::make(&*first);
     EXPECT_EQ(second->believed, second->pair.certificate + first->pair.certificate);
-    // The first one has ended by then.
-    const auto third = FrontProxyAuthority::make(&*second, now + 11 * kYear);
-    EXPECT_EQ(third->believed, third->pair.certificate);
+    // A server whose clock is 20 years ahead dates a CA. A correct one repairs it.
+    const auto early = second->redated(now + 20 * kYear);
+    const auto repaired = early->redated(now);
+    EXPECT_LE(net::parse_certificate(repaired->pair.certificate)->not_before, now);
+    EXPECT_EQ(repaired->pair.key, second->pair.key);
+    EXPECT_EQ(repaired->believed, repaired->pair.certificate + first->pair.certificate);
+    // Only a CA that had expired before the last one began is dropped.
+    EXPECT_TRUE(FrontProxyAuthority::make(&*second)->believed.ends_with(second->believed));
+    EXPECT_FALSE(FrontProxyAuthority::make(&*early)->believed.ends_with(first->pair.certificate));
     EXPECT_EQ(FrontProxyAuthority::from_json(second->to_json())->believed, second->believed);
     EXPECT_FALSE(FrontProxyAuthority::from_json("{}"));
 }

@@ -82,9 +82,59 @@ TEST(Keyring, ANewAuthorityIsBelievedByThoseWhoKnowTheOldOne) {
     // Twice in a row: who knows only the first one still finds the way.
     EXPECT_TRUE(renew(&keyring, kLives, now, true).value());
     EXPECT_TRUE(believes(old, issue(keyring.masters, spec()).value()));
-    // The first one's time is over.
-    EXPECT_TRUE(renew(&keyring, kLives, now + hours(24 * 31)).value());
-    EXPECT_EQ(believed(keyring.masters).find(old), std::string::npos);
+}
+
+// With these, renew() repairs and deletes CAs, but no rotation is due.
+constexpr Lifetimes kNoRotation{hours(24), -hours(24 * 365 * 100)};
+
+// As renew() on a node whose clock is at `time`.
+void rotate_at(Keyring* keyring, Clock::time_point time) {
+    ASSERT_TRUE(renew(keyring, kLives, time, true).value());
+    Authority& newest = keyring->masters.front();
+    newest.pair.certificate = net::redate_ca(newest.pair, time).value();
+}
+
+TEST(Keyring, OneClockThatIsFarAheadDeletesNoCa) {
+    Keyring keyring = make_keyring(kLives).value();
+    const std::string trusted_by_nodes = believed(keyring.masters);
+    const std::string users = believed(keyring.users);
+    const auto earlier = issue(keyring.masters, spec()).value();
+    for (int years = 20; years < 25; ++years) {
+        const auto wrong = Clock::now() + hours(24 * 365 * years);
+        rotate_at(&keyring, wrong);
+        // A node with a correct clock, and then the other one again.
+        ASSERT_TRUE(renew(&keyring, kLives, Clock::now()));
+        ASSERT_TRUE(renew(&keyring, kNoRotation, wrong));
+    }
+    ASSERT_TRUE(renew(&keyring, kLives, Clock::now()));
+    EXPECT_TRUE(believed(keyring.users).ends_with(users));
+    EXPECT_TRUE(believes(believed(keyring.masters), earlier));
+    EXPECT_TRUE(believes(trusted_by_nodes, issue(keyring.masters, spec()).value()));
+}
+
+TEST(Keyring, ACaIsDeletedOnceThreeLaterOnesDateFromAfterItsExpiry) {
+    Keyring keyring = make_keyring(kLives).value();
+    const std::string first = believed(keyring.masters);
+    const auto later = Clock::now() + kLives.authority + hours(24);
+    for (int i = 0; i < 3; ++i) {
+        EXPECT_TRUE(believed(keyring.masters).ends_with(first));
+        rotate_at(&keyring, later);
+    }
+    ASSERT_TRUE(renew(&keyring, kNoRotation, later).value());
+    EXPECT_EQ(keyring.masters.size(), 3U);
+    EXPECT_FALSE(believed(keyring.masters).ends_with(first));
+}
+
+TEST(Keyring, AChainHasNoExpiredCertificate) {
+    Keyring keyring = make_keyring(kLives).value();
+    ASSERT_TRUE(renew(&keyring, kLives, Clock::now(), true).value());
+    const auto expired = net::make_ca("expired", seconds(-1)).value();
+    Authority& newest = keyring.masters.front();
+    newest.by_last = net::cross_sign(expired, newest.pair.certificate).value();
+    const std::string issued = issue(keyring.masters, spec())->certificate;
+    EXPECT_FALSE(issued.ends_with(newest.by_last));
+    EXPECT_FALSE(is_due(keyring.masters, issued, spec(), Clock::now()));
+    EXPECT_TRUE(is_due(keyring.masters, issued + newest.by_last, spec(), Clock::now()));
 }
 
 TEST(Keyring, AnAdoptedCaIsRotatedOnlyOnRequest) {

@@ -390,6 +390,7 @@ def a_standby_takes_the_place_of_a_cluster_that_is_gone():
     lag = json.loads(e.coxctl("standby", "status", "-o", "json"))
     equal((lag["cluster_answers"], lag["revisions_behind"] < 10, "milliseconds_behind" in lag), (True, True, True), lag)
     contains(e.coxctl("get", "load"), "load")
+    b.coxctl("certs", "renew", "--authority")  # so that it outlasts the 30 s without a quorum below
     code, out = e.coxctl("standby", "promote", check=False)
     contains(out, "has quorum")
     b.kill()

@@ -122,11 +122,17 @@ base::Result<std::vector<Row>> certificates(const MasterHost& host) {
         }
     for (const auto& a : keyring.external_cas)
         TRY_VOID(add("external CA", files.users_authority(), a.pair.certificate));
+    // A replaced CA stays in the keyring long after it has expired.
+    const auto is_in_use = [](const hosts::Authorities& all, const hosts::Authority& ca) {
+        const auto info = net::parse_certificate(ca.pair.certificate);
+        return !ca.is_revoked &&
+               (&ca == &all.front() || !info || info->not_after > hosts::Clock::now());
+    };
     for (const auto& a : keyring.masters)
-        if (!a.is_revoked)
+        if (is_in_use(keyring.masters, a))
             TRY_VOID(add("authority of masters", files.authority(), a.pair.certificate));
     for (const auto& a : keyring.users)
-        if (!a.is_revoked)
+        if (is_in_use(keyring.users, a))
             TRY_VOID(add("authority of users", files.users_authority(), a.pair.certificate));
     return out;
 }
