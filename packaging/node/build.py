@@ -16,7 +16,7 @@ HERE = pathlib.Path(__file__).resolve().parent
 WORK = HERE.parents[1] / ".cache/node"
 ROOT = WORK / "package"
 TREE = ROOT / "usr/lib/coxswain-node"
-REVISION = 1  # raise it when anything but the Kubernetes version changes
+REVISION = 2  # raise it when anything but the Kubernetes version changes
 RUNC = "github.com/opencontainers/runc@v1.6.1"  # it needs cgo, so it shares nothing with go.mod's programs
 PAUSE = "registry.k8s.io/pause:3.10.2"
 FLANNEL = "github.com/flannel-io/flannel"
@@ -56,15 +56,29 @@ def module(name: str) -> tuple[pathlib.Path, str]:
     return pathlib.Path(found["Dir"]), found["Version"]
 
 
+def flanneld_main(source: str) -> str:
+    """flannel's main.go with our two changes. It fails if upstream has moved what they change."""
+    changes = (
+        # These backends need Tencent Cloud's SDK or cgo.
+        (r".*backend/(tencentvpc|udp).*\n", "", 2),
+        # In nftables mode, flanneld first deletes the rules of its iptables mode, and exits if iptables or ip6tables is
+        # missing. A host without them has no such rules, so that failure is only logged.
+        (r"(\.CleanUp\(ctx\)\s+if err != nil \{)[^{}]*os\.Exit\(1\)", r"\1 log.Info(err)", 1),
+    )
+    for pattern, replacement, expected in changes:
+        source, count = re.subn(pattern, replacement, source)
+        if count != expected:
+            raise SystemExit(f"flannel's main.go has {count} matches of {pattern}, not {expected}; update {__file__}")
+    return source
+
+
 def build_programs() -> None:
-    # flannel's own main file, without the backends that need Tencent Cloud's SDK or cgo.
     flannel, flannel_version = module(FLANNEL)
     (WORK / "flanneld").mkdir(exist_ok=True)
-    (WORK / "flanneld/main.go").write_text(
-        re.sub(r".*backend/(tencentvpc|udp).*\n", "", (flannel / "main.go").read_text())
-    )
+    (WORK / "flanneld/main.go").write_text(flanneld_main((flannel / "main.go").read_text()))
     version = module("k8s.io/kubernetes")[1]
-    values = {f"{FLANNEL}/pkg/version.Version": flannel_version}
+    # By this suffix, coxctl's host check recognizes a flanneld that needs no iptables.
+    values = {f"{FLANNEL}/pkg/version.Version": flannel_version + "+coxswain"}
     for package in "k8s.io/component-base/version", "k8s.io/client-go/pkg/version":
         for key, value in ("gitVersion", version), ("gitMajor", "1"), ("gitMinor", version.split(".")[1]):
             values[f"{package}.{key}"] = value

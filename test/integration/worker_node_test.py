@@ -50,6 +50,19 @@ def an_unfit_host_is_not_changed() -> None:
     first.sh(f"ip route delete 10.244.7.0/24; mount -o remount,bind,rw,exec {STATE}; nft flush ruleset")
 
 
+def a_flanneld_that_needs_iptables_is_reported() -> None:
+    def check(version: str) -> str:
+        first.write("/opt/flannel/flanneld", f"#!/bin/sh\necho {version} >&2\n")
+        first.sh("chmod +x /opt/flannel/flanneld")
+        return str(first.coxctl("init", "--worker", "--programs=/opt/flannel", "--dry-run", errors=True))
+
+    first.sh("mv /etc/alternatives/ip6tables /etc/ip6tables.hidden")
+    contains(check("v0.28.11"), "Install the package iptables")
+    equal("package iptables" in check("v0.28.11+coxswain"), False)
+    first.sh("mv /etc/ip6tables.hidden /etc/alternatives/ip6tables")
+    equal("package iptables" in check("v0.28.11"), False)
+
+
 def init_ends_with_a_ready_node() -> None:
     printed.append(first.coxctl("init", "--worker", "--set=shutdown-delay-duration: 0s"))
     contains(first.run("nft", "list", "ruleset"), "10.96.0.1 ")
@@ -156,6 +169,7 @@ def a_member_that_is_no_worker_reaches_webhooks() -> None:
 main(
     [
         an_unfit_host_is_not_changed,
+        a_flanneld_that_needs_iptables_is_reported,
         init_ends_with_a_ready_node,
         snapshot_list_shows_local_files,
         pods_have_dns_services_egress_host_ports_and_volumes,

@@ -40,6 +40,7 @@ constexpr NodeProgram kNodePrograms[] = {
     {"loopback", Need::kBuiltInNetwork}, {"host-local", Need::kBuiltInNetwork},
     {"portmap", Need::kBuiltInNetwork},  {"flanneld", Need::kOptional},
     {"modprobe", Need::kOptional},       {"apparmor_parser", Need::kOptional},
+    {"iptables", Need::kOptional},       {"ip6tables", Need::kOptional},
 };
 
 bool is_present(const std::string& path) {
@@ -108,6 +109,11 @@ void judge_programs(const WorkerConfig& config, const ClusterProfile& cluster,
     if (cluster.is_built_in() && missing.empty() && !host.programs.contains("flanneld"))
         out->warnings.emplace_back(
             "Without flanneld, this must be the only Node. Install the package coxswain-node.");
+    if (cluster.is_built_in() && host.flanneld_lacks_iptables)
+        out->warnings.push_back(
+            host.program("flanneld") +
+            " exits without iptables and ip6tables, so pods cannot reach other Nodes. Install the "
+            "package iptables.");
     if (const auto fits = check_kubelet(host, cluster); !fits && host.programs.contains("kubelet"))
         out->errors.push_back(fits.error().message);
 }
@@ -213,6 +219,11 @@ HostFacts inspect_host(const WorkerConfig& config) {
     out.lacks_apparmor_parser =
         has_text(base::read_file("/sys/module/apparmor/parameters/enabled"), "Y") &&
         !out.programs.contains("apparmor_parser");
+    // Upstream's runs both at its start, even in nftables mode. See packaging/node/build.py.
+    out.flanneld_lacks_iptables =
+        out.programs.contains("flanneld") &&
+        !(out.programs.contains("iptables") && out.programs.contains("ip6tables")) &&
+        !has_text(run_tool({out.program("flanneld"), "--version"}), "+coxswain");
     out.may_lower_oom_score = ::prctl(PR_CAPBSET_READ, CAP_SYS_RESOURCE) == 1;
     return out;
 }

@@ -21,6 +21,7 @@ struct HostFacts {
     bool has_cgroup_v2 = true;
     bool has_overlayfs = true;  // that works in kWorkerState
     bool lacks_apparmor_parser = false;
+    bool flanneld_lacks_iptables = false;
     bool may_lower_oom_score = true;
 
     std::string program(const std::string& name) const {

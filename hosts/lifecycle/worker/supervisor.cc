@@ -20,10 +20,10 @@ void rotate_log(const std::string& log) {
     fs::resize_file(log, 0, ec);
 }
 
-// For the programs that one runs: containerd its shim, and kube-proxy nft.
+// For the programs that one runs: containerd its shim, kube-proxy nft, and flanneld iptables.
 std::string path_variable(const HostFacts& host) {
     std::string out = "PATH=";
-    for (const char* name : {"containerd-shim-runc-v2", "nft"})
+    for (const char* name : {"containerd-shim-runc-v2", "nft", "iptables", "ip6tables"})
         if (host.programs.contains(name))
             out += fs::path(host.program(name)).parent_path().string() + ":";
     return out + "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";

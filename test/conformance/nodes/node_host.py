@@ -210,6 +210,8 @@ def join_line(output: str, flag: str) -> list[str]:
 def start_cluster(members: int, workers: int = 0) -> list[NodeHost]:
     """With the package, by the commands that coxctl init prints. Each member is a worker too."""
     nodes = [NodeHost(f"n{i}", 10 + i).install() for i in range(1, members + workers + 1)]
+    for node in nodes:
+        node.sh("rm -f /etc/alternatives/ip*tables*")  # Debian's base system has none
     printed = nodes[0].coxctl("init", "--worker")
     for i, node in enumerate(nodes[1:], 1):
         node.coxctl(*join_line(printed, "--worker" if i < members else "--worker-only"))
