@@ -1,5 +1,6 @@
 #include "hosts/presence.h"
 
+#include "base/candidate.h"
 #include "base/clock.h"
 #include "base/log.h"
 #include "hosts/key_changes.h"
@@ -20,11 +21,11 @@ constexpr base::Millis kPresenceRetry{250};
 
 }  // namespace
 
-Presence::Presence(base::Loop& loop, std::shared_ptr<kvstore::Client> store, std::string name,
+Presence::Presence(base::Loop& loop, std::shared_ptr<kvstore::Client> store, std::string identity,
                    std::function<void()> present)
     : loop_(loop),
       store_(std::move(store)),
-      name_(std::move(name)),
+      identity_(std::move(identity)),
       present_(std::move(present)),
       tasks_(loop),
       renewals_(loop) {}
@@ -49,7 +50,7 @@ base::Task<void> Presence::reconcile() {
     ++all.mutable_range_end()->back();
     all.set_serializable(true);
     CO_TRY(const auto found, co_await store_->range(all));
-    const auto own = std::ranges::count(found.kvs(), kPresencePrefix + name_,
+    const auto own = std::ranges::count(found.kvs(), kPresencePrefix + identity_,
                                         [](const auto& kv) { return kv.key(); });
     if (own == 0 && std::exchange(lease_, 0) != 0) lengthen();
     if (const auto now = base::steady_now(); now - calm_since_ >= kCalm) {
@@ -59,8 +60,24 @@ base::Task<void> Presence::reconcile() {
     }
     const auto wanted = found.kvs_size() > own ? ttl_ : kLongestTtl;
     if (lease_ == 0 || wanted != lease_ttl_) co_return co_await appear(wanted);
-    if (present_) std::exchange(present_, nullptr)();
+    // Only once: members that were given equal names must not keep deleting each other's keys.
+    if (present_) {
+        CO_TRY_VOID(co_await remove_predecessors(found));
+        std::exchange(present_, nullptr)();
+    }
     co_return co_await wait_for_keys(store_.get(), all, found.header().revision(), kCalm);
+}
+
+// `all` has this process's key, and therefore every key that was put before it.
+base::Task<void> Presence::remove_predecessors(pb::RangeResponse all) {
+    const std::string own = kPresencePrefix + identity_;
+    for (const auto& kv : all.kvs()) {
+        if (kv.key() == own || base::candidate_name(kv.key()) != base::candidate_name(own)) continue;
+        pb::DeleteRangeRequest request;
+        request.set_key(kv.key());
+        CO_TRY_VOID(co_await store_->delete_range(std::move(request)));
+    }
+    co_return base::Status();
 }
 
 void Presence::lengthen() {
@@ -80,7 +97,7 @@ base::Task<void> Presence::appear(std::chrono::seconds ttl) {
     next_lease_ = granted.id();
     renew_every(base::Millis(lease_ == 0 ? ttl : std::min(ttl, lease_ttl_)) / kRenewalsPerTtl);
     pb::PutRequest put;
-    put.set_key(kPresencePrefix + name_);
+    put.set_key(kPresencePrefix + identity_);
     put.set_lease(granted.id());
     const auto done = co_await store_->put(std::move(put));
     next_lease_ = 0;
@@ -112,10 +129,10 @@ base::Awaitable<void> Presence::renew(std::int64_t lease) {
     slowest_renewal_ = std::max(slowest_renewal_, base::steady_now() - began);
 }
 
-base::Task<bool> Presence::is_gone(std::shared_ptr<kvstore::Client> store, std::string name,
+base::Task<bool> Presence::is_gone(std::shared_ptr<kvstore::Client> store, std::string identity,
                                    base::Millis wait) {
     pb::RangeRequest request;
-    request.set_key(kPresencePrefix + name);
+    request.set_key(kPresencePrefix + identity);
     request.set_count_only(true);
     request.set_serializable(true);
     for (const auto until = base::steady_now() + wait;;) {

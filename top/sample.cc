@@ -7,6 +7,8 @@
 #include <cmath>
 #include <map>
 
+#include "base/candidate.h"
+
 namespace top {
 namespace {
 
@@ -229,7 +231,7 @@ base::Result<Server> parse_load(std::string_view body) {
 base::Result<std::string> parse_holder(std::string_view body) {
     const json::value lease = parse(body);
     if (!field(lease, "spec").is_object()) return base::invalid_argument("not a Lease");
-    return text(field(field(lease, "spec"), "holderIdentity"));
+    return base::candidate_name(text(field(field(lease, "spec"), "holderIdentity")));
 }
 
 }  // namespace top

@@ -16,6 +16,7 @@
 #include "api/codec/yaml.h"
 #include "api/hollow.h"
 #include "base/bytes.h"
+#include "base/candidate.h"
 #include "base/file.h"
 #include "hosts/api_names.h"
 #include "hosts/host_files.h"
@@ -490,7 +491,7 @@ std::string Cluster::lease_holder(const ClusterMember& m, const std::string& lea
     const auto json = boost::json::parse(response->text(), ec);
     if (ec) return {};
     const auto* holder = json.find_pointer("/spec/holderIdentity", ec);
-    return holder != nullptr && holder->is_string() ? std::string(holder->as_string())
+    return holder != nullptr && holder->is_string() ? base::candidate_name(holder->as_string())
                                                     : std::string();
 }
 

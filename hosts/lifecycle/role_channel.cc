@@ -24,7 +24,8 @@ base::Result<std::unique_ptr<RoleChannel>> RoleChannel::map(int fd) {
 }
 
 base::Result<std::unique_ptr<RoleChannel>> RoleChannel::create(
-    const RoleAccess& access, const std::vector<std::string>& quarantined) {
+    const RoleAccess& access, const std::vector<std::string>& quarantined, std::string_view uuid) {
+    CHECK(uuid.size() == base::kUuidChars);
     CHECK(quarantined.size() <= kMaxQuarantined);
     CHECK(access.secret.size() == kRoleSecretChars);
     const int fd = ::memfd_create("coxswain-role", MFD_CLOEXEC);
@@ -34,6 +35,7 @@ base::Result<std::unique_ptr<RoleChannel>> RoleChannel::create(
     channel->page_->supervisor_pid = ::getpid();
     channel->page_->port = access.port;
     access.secret.copy(channel->page_->secret, kRoleSecretChars);
+    uuid.copy(channel->page_->uuid, base::kUuidChars);
     for (std::size_t i = 0; i < quarantined.size(); ++i)
         channel->page_->quarantined[i].assign({quarantined[i]});
     return channel;

@@ -13,6 +13,7 @@
 #include <vector>
 
 #include "base/activity.h"
+#include "base/candidate.h"
 #include "base/result.h"
 
 namespace tools {
@@ -38,9 +39,11 @@ class RoleChannel {
     // The descriptor under which a role's process inherits the page.
     static constexpr int kInheritedFd = 3;
 
-    // In the supervisor, for one run of a role, which skips the activities `quarantined`.
+    // In the supervisor, for one run of a role, which skips the activities `quarantined`. `uuid`
+    // completes the member's identity in leader elections.
     static base::Result<std::unique_ptr<RoleChannel>> create(
-        const RoleAccess& access, const std::vector<std::string>& quarantined);
+        const RoleAccess& access, const std::vector<std::string>& quarantined,
+        std::string_view uuid);
     // In the role's process, which is killed from then on when its supervisor ends.
     // FailedPrecondition when no supervisor started this process.
     static base::Result<std::unique_ptr<RoleChannel>> inherit();
@@ -52,6 +55,7 @@ class RoleChannel {
     RoleAccess access() const {
         return {page_->port, std::string(page_->secret, kRoleSecretChars)};
     }
+    std::string_view uuid() const { return {page_->uuid, base::kUuidChars}; }
     // The role's loop counts this up every second.
     std::atomic<std::uint64_t>& heartbeats() { return page_->heartbeats; }
     base::ActivityRecord& activity() { return page_->activity; }
@@ -66,6 +70,7 @@ class RoleChannel {
         int supervisor_pid;
         std::uint16_t port;
         char secret[kRoleSecretChars];
+        char uuid[base::kUuidChars];
         std::atomic<std::uint64_t> heartbeats;
         base::ActivityRecord activity;
         base::ActivityRecord quarantined[kMaxQuarantined];

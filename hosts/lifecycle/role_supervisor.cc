@@ -13,6 +13,7 @@
 #include "base/log.h"
 #include "base/memory.h"
 #include "base/metrics.h"
+#include "base/random.h"
 #include "client/events.h"
 #include "hosts/key_changes.h"
 #include "hosts/lifecycle/child_process.h"
@@ -79,7 +80,7 @@ struct RoleSupervisor::Impl {
                 {kSchedulerRole, options.api_client(kSchedulerRole)}} {}
 
     base::Status spawn(Supervised* s) {
-        TRY(s->channel, RoleChannel::create(options.role_access(s->role), s->quarantined));
+        TRY(s->channel, RoleChannel::create(options.role_access(s->role), s->quarantined, uuid));
         std::vector<std::string> words = options.argv;
         words[1] = std::string("__") + s->role.name;
         TRY(s->process,
@@ -192,7 +193,7 @@ struct RoleSupervisor::Impl {
                 LOG_WARN("supervisor", "cannot record the crash: {}", noted.error().message);
             if (tasks.stopping()) co_return;
             // If this fails, the Lease expires instead.
-            (void)co_await release_lease(s->client, s->role.component, options.member);
+            (void)co_await release_lease(s->client, s->role.component, identity);
             if (tasks.stopping()) co_return;
             if (const auto slept = co_await base::sleep_for(backoff); !slept) co_return;
         }
@@ -230,6 +231,9 @@ struct RoleSupervisor::Impl {
     }
 
     const Options options;
+    // The runs of a role share it: one has ended before the next begins.
+    const std::string uuid = base::random_uuid();
+    const std::string identity = base::candidate_identity(options.member, uuid);
     const base::Millis hang_timeout;
     base::Loop loop{"supervisor"};
     base::TaskGroup tasks{loop};
@@ -252,7 +256,7 @@ std::unique_ptr<RoleSupervisor> RoleSupervisor::start(Options options) {
     impl->loop.start();
     impl->loop.run_and_wait([self = impl.get()] {
         self->presence = std::make_unique<hosts::Presence>(
-            self->loop, self->options.store_client(self->loop), self->options.member,
+            self->loop, self->options.store_client(self->loop), self->identity,
             [self] { self->is_present = true; });
         self->presence->start();
         self->store = self->options.store_client(self->loop);

@@ -157,7 +157,7 @@ class Cluster:
 
     def holder(self, lease):
         found = eventually(f"somebody holds {lease}", lambda: self.ask(f"{LEASES}/{lease}"))
-        return next(m for m in self.masters if m.name == found["spec"]["holderIdentity"])
+        return next(m for m in self.masters if m.name == found["spec"]["holderIdentity"].split("_")[0])
 
     def controllers(self):
         return self.holder("kube-controller-manager")

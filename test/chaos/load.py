@@ -218,7 +218,7 @@ WATCHED = {
     "replicasets": ("/apis/apps/v1/namespaces/chaos/replicasets", lambda o: {"replicas": o["spec"]["replicas"], "owner": owner(o)}),
     "events": (f"{NAMESPACE}/events", lambda o: {"by": o.get("reportingInstance", ""), "component": o.get("reportingComponent", ""), "reason": o.get("reason", "")}),
     "leases": ("/apis/coordination.k8s.io/v1/namespaces/kube-system/leases", lambda o: {
-        "holder": o["spec"].get("holderIdentity", ""), "acquired": o["spec"].get("acquireTime", ""), "transitions": o["spec"].get("leaseTransitions", 0)}),
+        "holder": o["spec"].get("holderIdentity", "").split("_")[0], "acquired": o["spec"].get("acquireTime", ""), "transitions": o["spec"].get("leaseTransitions", 0)}),
 }
 
 

@@ -93,7 +93,7 @@ def a_member_comes_back_when_it_has_space():
     (disks[last] / "filler").unlink()
     eventually("it is ready", lambda: checks(last) == [200, 200, 200])
     contains(create("accepted", members[last]["api"]), "created")
-    eventually("it is present", lambda: c.coxctl("get", f"/coxswain/masters/{last}"))
+    eventually("it is present", lambda: c.coxctl("get", f"/coxswain/masters/{last}_", "--prefix"))
     equal(c.kubectl("get", "configmap", "deleted", "--ignore-not-found"), "", "the deleted ConfigMap")
 
 

@@ -182,7 +182,9 @@ void add_flags(CLI::App& app, Config& c, FlagGroups groups) {
          "Certificate (PEM) that this process presents as a server and, by default, as a client.");
     flag(app, "key-file", c.tls.key, "Private key (PEM) for --cert-file.");
     add_tls_flags(app, c);
-    flag(app, "name", c.name, "Name of this member, and its identity in leader elections.");
+    flag(app, "name", c.name, 
+         "Name of this member or process. In leader elections, a random suffix makes it unique, "
+         "and separate controllers and schedulers default to the hostname.");
     if (groups.api || groups.api_client) {
         flag(app, "emulated-version", c.emulated_version,
              fmt::format("Kubernetes version whose APIs and behavior to provide, from {} to {}.",

@@ -1,12 +1,15 @@
 #include "tools/coxswain/control_role.h"
 
+#include <boost/asio/ip/host_name.hpp>
 #include <map>
 #include <vector>
 
 #include "apiserver/config/config_file.h"
 #include "base/blocking.h"
+#include "base/candidate.h"
 #include "base/file.h"
 #include "base/log.h"
+#include "base/random.h"
 #include "client/diagnostics/component_server.h"
 #include "client/http_client.h"
 #include "client/kubeconfig.h"
@@ -36,6 +39,15 @@ base::Task<bool> ask_whether_gone(std::shared_ptr<api::Client> client, base::Mil
         fmt::format("{}{}/{}", kMemberGonePath, wait.count(), net::percent_encode(member));
     CO_TRY(const auto gone, co_await client->get_json(std::move(path)));
     co_return gone == true;
+}
+
+// The controllers and the scheduler of a member share its presence, and therefore their identity.
+std::string election_identity(const Config& config, const ControlRole::Member& member) {
+    static const std::string uuid = base::random_uuid();
+    if (member.supervisor != nullptr)
+        return base::candidate_identity(config.name, member.supervisor->uuid());
+    const bool is_unnamed = member.store == nullptr && config.name == Config().name;
+    return base::candidate_identity(is_unnamed ? boost::asio::ip::host_name() : config.name, uuid);
 }
 
 }  // namespace
@@ -181,8 +193,8 @@ struct ControlRole::Impl {
             });
         };
         if (member.store == nullptr) return wait_for_api();
-        presence = std::make_unique<hosts::Presence>(loop, member.store->client(loop), config.name,
-                                                     wait_for_api);
+        presence = std::make_unique<hosts::Presence>(loop, member.store->client(loop),
+                                                     election_identity(config, member), wait_for_api);
         presence->start();
     }
 
@@ -233,7 +245,7 @@ struct ControlRole::Impl {
 
     template <class Options>
     void set_election(const ElectedRole& role, Options* options) {
-        options->identity = config.name;
+        options->identity = election_identity(config, member);
         options->election_client = clients[fmt::format("{} election", role.name)] =
             connect(role, {});
         options->lease = std::chrono::seconds(config.election.lease_seconds);

@@ -3,7 +3,6 @@
 #include <fmt/format.h>
 #include <unistd.h>
 
-#include <boost/asio/ip/host_name.hpp>
 #include <csignal>
 #include <filesystem>
 #include <thread>
@@ -12,7 +11,6 @@
 #include "api/scheme.h"
 #include "base/file.h"
 #include "base/log.h"
-#include "base/random.h"
 #include "client/diagnostics/pages.h"
 #include "hosts/upstream_flags/program.h"
 #include "kvstore/node.h"
@@ -145,9 +143,6 @@ base::Result<bool> UpstreamProgram::configure(std::span<const std::string> argum
     const bool is_api = component == Component::kApiServer;
     if (is_etcd) add_etcd_flags(app);
     if (is_api) add_kube_apiserver_flags(app, config);
-    // Its identity in the leader election.
-    if (!is_etcd && !is_api)
-        config->name = boost::asio::ip::host_name() + "_" + base::random_uuid();
     TRY(auto words, is_api ? bundled_arguments() : std::vector<std::string>());
     api::g_reports_binary_version = std::ranges::any_of(
         arguments, [](const auto& word) { return word.starts_with("--emulated-version"); });

@@ -7,6 +7,7 @@
 
 #include "api/worker_names.h"
 #include "base/bytes.h"
+#include "base/candidate.h"
 #include "client/kubeconfig.h"
 #include "hosts/join_service.h"
 #include "hosts/lifecycle/http_call.h"
@@ -53,7 +54,8 @@ base::Result<Canary> run_canary(const ApiProber& api, const std::string& collect
     if (acted) return Canary{true};
     const auto held =
         api.call("GET", "/apis/coordination.k8s.io/v1/namespaces/kube-system/leases/" + lease);
-    return Canary{false, string_at(held.value_or(nullptr), "/spec/holderIdentity")};
+    return Canary{false,
+                  base::candidate_name(string_at(held.value_or(nullptr), "/spec/holderIdentity"))};
 }
 
 // The addresses at which an API server may call a webhook's Service.
