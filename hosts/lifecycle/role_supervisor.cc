@@ -255,9 +255,9 @@ std::unique_ptr<RoleSupervisor> RoleSupervisor::start(Options options) {
     auto impl = std::make_unique<Impl>(std::move(options));
     impl->loop.start();
     impl->loop.run_and_wait([self = impl.get()] {
-        self->presence = std::make_unique<hosts::Presence>(
-            self->loop, self->options.store_client(self->loop), self->identity,
-            [self] { self->is_present = true; });
+        self->presence =
+            std::make_unique<hosts::Presence>(self->loop, self->options.store_client(self->loop),
+                                              self->identity, [self] { self->is_present = true; });
         self->presence->start();
         self->store = self->options.store_client(self->loop);
         for (auto& s : self->roles) {

@@ -206,11 +206,7 @@ struct ApiLoop {
         if (local != nullptr) {
             store = local->client(loop);
         } else {
-            kvstore::RemoteClientOptions options;
-            options.allows_kine = true;
-            bool secure = true;
-            TRY(options.endpoints, store_endpoints(config, &secure));
-            if (!config.insecure && secure) options.tls = datastore_tls(config);
+            TRY(auto options, remote_store_options(config));
             store = kvstore::make_remote_client(loop, std::move(options));
         }
         TRY(const base::Millis interval,
@@ -265,6 +261,7 @@ struct ApiLoop {
     base::Status admit_hosts(StoreRole* local) {
         TRY(const hosts::Lifetimes lives, lifetimes(config));
         hosts::JoinService::Options join{host_files(config), lives, {client_url(config)}};
+        if (local == nullptr) join.stores = config.store_endpoints;
         join.has_workers = !config.store.pod_network.empty();
         joins = std::make_unique<hosts::JoinService>(store, std::move(join));
         api().mount(std::string(hosts::kPathPrefix), [this, local](auto exchange) {
@@ -322,6 +319,15 @@ base::Result<apiserver::encryption::Options> encryption_options(const Config& co
         options.stored.key = hosts::kKeyringKey;
         TRY(options.stored.to_configuration, host_files(config).secret_keys_reader());
     }
+    return options;
+}
+
+base::Result<kvstore::RemoteClientOptions> remote_store_options(const Config& config) {
+    kvstore::RemoteClientOptions options;
+    options.allows_kine = true;
+    bool secure = true;
+    TRY(options.endpoints, store_endpoints(config, &secure));
+    if (!config.insecure && secure) options.tls = datastore_tls(config);
     return options;
 }
 

@@ -7,6 +7,7 @@
 
 #include "client/client.h"
 #include "hosts/lifecycle/role_channel.h"
+#include "kvstore/remote_client.h"
 #include "tools/coxswain/config.h"
 #include "tools/coxswain/store_role.h"
 
@@ -14,6 +15,9 @@ namespace tools {
 
 // The EncryptionConfiguration, and on a host the keys in the cluster's keyring.
 base::Result<apiserver::encryption::Options> encryption_options(const Config& config);
+
+// For the datastore at --store. InvalidArgument names the flag.
+base::Result<kvstore::RemoteClientOptions> remote_store_options(const Config& config);
 
 class ApiRole {
   public:

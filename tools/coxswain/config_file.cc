@@ -4,16 +4,20 @@
 
 #include <CLI/CLI.hpp>
 #include <algorithm>
+#include <filesystem>
 #include <map>
 
 #include "base/file.h"
 #include "hosts/lifecycle/settings.h"
 #include "hosts/lifecycle/spec/spec.h"
+#include "tools/coxswain/config.h"
 
 namespace tools {
 namespace {
 
 using hosts::upstream_flags::FlagAdapter;
+
+constexpr const char* kServerConfigKey = "server-config";
 
 class YamlConfig : public CLI::Config {
   public:
@@ -26,6 +30,7 @@ class YamlConfig : public CLI::Config {
         const std::string text{std::istreambuf_iterator<char>(input), {}};
         file_ = app_->get_config_ptr()->as<std::vector<std::string>>().back();
         std::vector<CLI::ConfigItem> out = read_items(text);
+        add_server_config(&out);
         const auto host = std::ranges::find(out, "host-dir", &CLI::ConfigItem::name);
         if (host != out.end()) add_overrides(std::string(host->inputs.front()), &out);
         std::erase_if(out, [](const auto& item) { return item.inputs.empty(); });
@@ -33,6 +38,54 @@ class YamlConfig : public CLI::Config {
     }
 
   private:
+    bool has_flag(const std::string& name) const {
+        return app_->get_option_no_throw("--" + name) != nullptr;
+    }
+    bool is_server() const { return has_flag("role-isolation"); }
+
+    // This command's flag for a key of `coxswain server`, or "".
+    std::string own_name(const std::string& key) const {
+        // Two processes would overwrite each other's certificates there.
+        if (key == "host-dir") return "";
+        if (has_flag("secure-port")) {
+            const bool is_controllers = has_flag("controllers");
+            if (key == (is_controllers ? "controllers-secure-port" : "scheduler-secure-port"))
+                return "secure-port";
+            if (is_controllers && key == "service-account-signing-key-file")
+                return "service-account-private-key-file";
+            // These are the API server's.
+            if (key == "tls-cert-file" || key == "tls-private-key-file") return "";
+        }
+        return has_flag(key) ? key : "";
+    }
+
+    // Replaces the item kServerConfigKey with the settings of that file.
+    void add_server_config(std::vector<CLI::ConfigItem>* items) const {
+        const auto found = std::ranges::find(*items, kServerConfigKey, &CLI::ConfigItem::name);
+        if (found == items->end()) return;
+        const std::string path = std::filesystem::path(file_).parent_path() / found->inputs.front();
+        items->erase(found);
+        const auto text = base::read_file(path);
+        if (!text)
+            throw CLI::ConfigError(
+                fmt::format("{}: {}: {}", file_, kServerConfigKey, text.error().message));
+        CLI::App server("", "coxswain server");
+        tools::Config unused;
+        add_flags(server, unused,
+                  {.store = true, .api = true, .election = true, .controllers = true});
+        const YamlConfig reader(&server, unused.upstream_flags);
+        reader.file_ = path;
+        std::vector<CLI::ConfigItem> shared = reader.read_items(*text);
+        // A key that is renamed is only a default for the key with that name.
+        std::ranges::stable_partition(shared, [&](const auto& one) { return has_flag(one.name); });
+        for (CLI::ConfigItem& item : shared) {
+            item.name = own_name(item.name);
+            if (!item.name.empty() &&
+                std::ranges::count(*items, item.name, &CLI::ConfigItem::name) == 0)
+                items->push_back(std::move(item));
+        }
+    }
+
     void add_overrides(const std::string& directory, std::vector<CLI::ConfigItem>* items) const {
         if (const auto valid = read_overrides(directory); !valid)
             throw CLI::ConfigError(valid.error().message);
@@ -94,8 +147,12 @@ class YamlConfig : public CLI::Config {
     }
 
     std::vector<std::string> read_values(const Setting& setting) const {
-        const CLI::Option& flag = find_flag(setting);
         const auto problem = [&](const char* text) { return error(setting, setting.key + text); };
+        if (setting.key == kServerConfigKey && !is_server()) {
+            if (setting.values.size() != 1 || !setting.values[0]) throw problem(" takes a path");
+            return {*setting.values[0]};
+        }
+        const CLI::Option& flag = find_flag(setting);
         if (setting.is_null) throw problem(" has no value");
         const bool takes_list = flag.get_items_expected_max() > 1;
         if (setting.values.size() != 1 && !takes_list) throw problem(" takes exactly one value");

@@ -1,5 +1,9 @@
 #pragma once
 // The file of --config: one YAML mapping whose keys are the long flags without their dashes.
+//
+// For a separate component, the key `server-config` names a further file with the keys of `coxswain
+// server`. The component takes from it the settings that it has flags for, so that one file can
+// configure a whole control plane. Its own file takes precedence.
 
 #include <memory>
 #include <string>

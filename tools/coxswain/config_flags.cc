@@ -46,15 +46,20 @@ void add_tls_flags(CLI::App& app, Config& c) {
         ->check(is_tls_version());
 }
 
-void add_host_flags(CLI::App& app, Config& c) {
+void add_host_flags(CLI::App& app, Config& c, bool is_server) {
     flag(app, "host-dir", c.host_dir,
-         "Directory that coxctl init or coxctl join created. The server uses the certificates and "
-         "keys in it and renews them.");
+         "Directory that coxctl init, join or separate created. The process uses the certificates "
+         "and keys in it, renews them, and follows the cluster's revocations.")
+        // For coxctl, the variable names the directory of this host's server.
+        ->envname(is_server ? variable_of("host-dir") : "");
     flag(app, "certificate-lifetime", c.certificate_lifetime,
          "Lifetime of the certificates in --host-dir, as a duration. They are renewed halfway "
          "through it.");
     flag(app, "authority-lifetime", c.authority_lifetime,
          "Lifetime of the cluster's CAs, as a duration. They are rotated halfway through it.");
+}
+
+void add_server_flags(CLI::App& app, Config& c) {
     flag(app, "role-isolation", c.role_isolation,
          "Where the controllers and the scheduler run. \"process\" uses supervised child "
          "processes, so that a crash or hang does not affect the API server or the datastore. "
@@ -195,7 +200,8 @@ void add_flags(CLI::App& app, Config& c, FlagGroups groups) {
     }
     if (groups.api || groups.election) add_metric_flags(app, &c.metric_filter);
     if (groups.store) add_flags(app, c.store);
-    if (groups.store && groups.api) add_host_flags(app, c);
+    if (groups.store || groups.api) add_host_flags(app, c, groups.store && groups.api);
+    if (groups.store && groups.api) add_server_flags(app, c);
     if (groups.store || groups.api)
         flag(app, "shutdown-delay-duration", c.shutdown_delay,
              "How long to keep serving after SIGTERM while readiness checks fail, so that load "

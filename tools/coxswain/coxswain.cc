@@ -90,10 +90,40 @@ void serve_on(const Config& config, const sigset_t& signals) {
     sigtimedwait(&signals, nullptr, &time);
 }
 
+// An API server that has missed a change may accept credentials that were removed. False after a
+// signal. `warning` is logged if the wait is long.
+bool wait_until_current(const std::function<bool()>& is_current, const char* warning,
+                        const sigset_t& signals) {
+    constexpr int kQuickPolls = 600;
+    for (std::int64_t polls = 0; !is_current(); ++polls) {
+        if (polls == kQuickPolls) LOG_WARN("main", "{}", warning);
+        const timespec pause{0, polls < kQuickPolls ? 5'000'000 : 50'000'000};
+        if (sigtimedwait(&signals, nullptr, &pause) < 0) continue;
+        base::g_is_exiting = true;
+        return false;
+    }
+    return true;
+}
+
+// Null without --host-dir.
+base::Result<std::unique_ptr<tools::HostRole>> keep_keys(const Config& config,
+                                                         tools::StoreRole* store) {
+    if (config.host_dir.empty()) return std::unique_ptr<tools::HostRole>();
+    return tools::HostRole::start(config, store);
+}
+
+// The agent manages the config.yaml and the unit of `coxswain server`.
+Config without_agent(Config config) {
+    config.host_dir.clear();
+    return config;
+}
+
 int run_store(const Config& config, const sigset_t& signals) {
-    auto store = tools::StoreRole::start(config);
+    auto store = tools::StoreRole::start(without_agent(config));
     if (!store) return fail(store.error());
     stop_when_removed(**store);
+    const auto keys = keep_keys(config, store->get());
+    if (!keys) return fail(keys.error());
     wait_for_signal(signals);
     (*store)->leave();
     serve_on(config, signals);
@@ -101,6 +131,13 @@ int run_store(const Config& config, const sigset_t& signals) {
 }
 
 int run_apiserver(const Config& config, const sigset_t& signals) {
+    const auto keys = keep_keys(config, nullptr);
+    if (!keys) return fail(keys.error());
+    if (*keys && !wait_until_current([&] { return (*keys)->has_caught_up(); },
+                                     "the API server waits for the keyring: the datastore at "
+                                     "--store needs a quorum, and must trust --host-dir's keys",
+                                     signals))
+        return 0;
     auto api = tools::ApiRole::start(config, nullptr);
     if (!api) return fail(api.error());
     base::Result<std::unique_ptr<tools::ControlRole>> control = nullptr;
@@ -152,31 +189,20 @@ void notify_when_ready(tools::ApiRole& api) {
     tools::notify_service_manager("READY=1");
 }
 
-// A node that has missed a change may accept credentials that were removed. False after a signal.
-bool wait_for_specification(const tools::NodeAgent& agent, const sigset_t& signals) {
-    constexpr int kQuickPolls = 600;
-    for (std::int64_t polls = 0; !agent.may_serve(); ++polls) {
-        if (polls == kQuickPolls)
-            LOG_WARN("main", "the API server waits for a quorum, and for this node to have the "
-                             "current cluster specification; see coxctl doctor");
-        const timespec pause{0, polls < kQuickPolls ? 5'000'000 : 50'000'000};
-        if (sigtimedwait(&signals, nullptr, &pause) < 0) continue;
-        base::g_is_exiting = true;
-        return false;
-    }
-    return true;
-}
-
 int run_server(const Config& config, const sigset_t& signals) {
     auto store = tools::StoreRole::start(config);
     if (!store) return fail(store.error());
     stop_when_removed(**store);
-    base::Result<std::unique_ptr<tools::HostRole>> keys = nullptr;
-    if (!config.host_dir.empty()) keys = tools::HostRole::start(config, **store);
+    const auto keys = keep_keys(config, store->get());
     if (!keys) return fail(keys.error());
     if (config.standby) return run_standby(signals, **store, keys->get());
     tools::NodeAgent* agent = (*store)->agent();
-    if (agent != nullptr && !wait_for_specification(*agent, signals)) return 0;
+    if (agent != nullptr &&
+        !wait_until_current([agent] { return agent->may_serve(); },
+                            "the API server waits for a quorum, and for this node to have the "
+                            "current cluster specification; see coxctl doctor",
+                            signals))
+        return 0;
     auto api = tools::ApiRole::start(config, store->get());
     if (!api) return fail(api.error());
     base::Result<std::unique_ptr<tools::RoleSupervisor>> supervisor = nullptr;
@@ -209,11 +235,9 @@ int run_server(const Config& config, const sigset_t& signals) {
 int run_rehearsal(const Config& config, const sigset_t& signals) {
     ::prctl(PR_SET_PDEATHSIG, SIGKILL);
     std::ofstream("/proc/self/oom_score_adj") << 1000;
-    Config without_agent = config;
-    without_agent.host_dir.clear();
-    auto store = tools::StoreRole::start(without_agent);
+    auto store = tools::StoreRole::start(without_agent(config));
     if (!store) return fail(store.error());
-    auto keys = tools::HostRole::start(config, **store);
+    auto keys = tools::HostRole::start(config, store->get());
     if (!keys) return fail(keys.error());
     auto api = tools::ApiRole::start(config, store->get());
     if (!api) return fail(api.error());

@@ -1,14 +1,18 @@
 #include "tools/coxswain/host_role.h"
 
+#include <atomic>
+
 #include "api/address_range.h"
 #include "base/blocking.h"
 #include "base/file.h"
 #include "base/log.h"
 #include "hosts/fence.h"
+#include "hosts/join.h"
 #include "hosts/keeper.h"
 #include "hosts/lifecycle/own_address.h"
 #include "hosts/lifecycle/self_restart.h"
 #include "hosts/lifecycle/worker/pod_tunnel.h"
+#include "tools/coxswain/api_role.h"
 
 namespace tools {
 
@@ -39,6 +43,10 @@ std::string own_api_url(const Config& c) {
     const auto known = net::Endpoint::parse(client_url(c));
     const auto api = net::Endpoint::parse(c.api.listen_api);
     if (!known || !api) return {};
+    if (!c.store_endpoints.empty()) {
+        const std::string& host = is_everywhere(api->host) ? c.api.advertise_address : api->host;
+        return "https://" + net::Endpoint{host, api->port}.to_string();
+    }
     return "https://" + net::Endpoint{known->host, api->port}.to_string();
 }
 
@@ -48,12 +56,33 @@ base::Result<hosts::KeeperOptions> keeper_options(const Config& c) {
     return out;
 }
 
+// The Keeper's reads are serializable, so a member that is cut off would serve it an old keyring
+// forever. These reads are linearizable, and move the shared client away from such a member.
+base::Awaitable<void> confirm_keyring(std::shared_ptr<kvstore::Client> store,
+                                      hosts::KeeperOptions options, base::TaskGroup* tasks,
+                                      std::atomic<bool>* has_caught_up) {
+    while (!tasks->stopping()) {
+        etcdserverpb::RangeRequest request;
+        request.set_key(std::string(hosts::kKeyringKey));
+        request.set_keys_only(*has_caught_up);
+        const auto found = co_await store->range(std::move(request));
+        if (tasks->stopping()) co_return;
+        if (!*has_caught_up && found && !found->kvs().empty() &&
+            found->kvs(0).value() == options.files.keyring().value_or(""))
+            *has_caught_up = hosts::refresh(options).has_value();
+        const base::Millis pause(*has_caught_up ? 2000 : 100);
+        if (auto slept = co_await base::sleep_for(pause); !slept) co_return;
+    }
+}
+
 }  // namespace
 
 struct HostRole::Impl {
     base::Loop loop{"keys"};
     std::unique_ptr<hosts::Keeper> keeper;
     base::TaskGroup tasks{loop};
+    std::shared_ptr<kvstore::Client> remote;  // unless the datastore is in this process
+    std::atomic<bool> has_caught_up{false};
     bool started = false;
 };
 
@@ -70,20 +99,27 @@ base::Status HostRole::prepare(const Config& config) {
     return refreshed ? base::Status() : refreshed.error().with_context("--host-dir");
 }
 
-base::Result<std::unique_ptr<HostRole>> HostRole::start(const Config& config, StoreRole& store) {
+base::Result<std::unique_ptr<HostRole>> HostRole::start(const Config& config, StoreRole* store) {
     TRY(auto options, keeper_options(config));
+    TRY(const auto remote, remote_store_options(config));
     auto impl = std::make_unique<Impl>();
     impl->loop.start();
     base::Status tunnel;
     impl->loop.run_and_wait([&] {
         if (!config.store.pod_network.empty())
             tunnel = start_pod_tunnel(impl->loop, impl->tasks, config.host_dir);
-        impl->keeper = std::make_unique<hosts::Keeper>(impl->loop, store.client(impl->loop),
-                                                       std::move(options), g_prepared_serial);
+        if (store == nullptr) {
+            impl->remote = kvstore::make_remote_client(impl->loop, remote);
+            impl->tasks.spawn("keyring", confirm_keyring(impl->remote, options, &impl->tasks,
+                                                         &impl->has_caught_up));
+        }
+        impl->keeper = std::make_unique<hosts::Keeper>(
+            impl->loop, store != nullptr ? store->client(impl->loop) : impl->remote,
+            std::move(options), g_prepared_serial);
         impl->keeper->start();
         const hosts::HostFiles files = host_files(config);
-        if (!config.standby && base::read_file(files.path(hosts::kMigrationFile)))
-            impl->tasks.spawn("fence", stop_serving_when_fenced(store.client(impl->loop), files,
+        if (store != nullptr && !config.standby && base::read_file(files.path(hosts::kMigrationFile)))
+            impl->tasks.spawn("fence", stop_serving_when_fenced(store->client(impl->loop), files,
                                                                 !config.store.etcd_server.empty()));
     });
     // A full disk must not keep the member from starting.
@@ -93,11 +129,21 @@ base::Result<std::unique_ptr<HostRole>> HostRole::start(const Config& config, St
     return std::unique_ptr<HostRole>(new HostRole(std::move(impl)));
 }
 
+bool HostRole::has_caught_up() const {
+    return impl_->has_caught_up;
+}
+
 void HostRole::stop() {
     if (!std::exchange(impl_->started, false)) return;
-    base::run_on(impl_->loop, [this] { return impl_->tasks.stop(); });
+    base::run_on(impl_->loop, [this] {
+        if (impl_->remote) impl_->remote->give_up();
+        return impl_->tasks.stop();
+    });
     base::run_on(impl_->loop, [this] { return impl_->keeper->stop(); });
-    impl_->loop.run_and_wait([this] { impl_->keeper.reset(); });
+    impl_->loop.run_and_wait([this] {
+        impl_->keeper.reset();
+        impl_->remote.reset();
+    });
     impl_->loop.stop();
     impl_->loop.join();
 }

@@ -14,9 +14,12 @@ class HostRole {
   public:
     // Writes the files that the configuration refers to: call it before validate().
     static base::Status prepare(const Config& config);
-    // `store` outlives it.
-    static base::Result<std::unique_ptr<HostRole>> start(const Config& config, StoreRole& store);
+    // `store` is this process's, and outlives it, or is null for the one at --store.
+    static base::Result<std::unique_ptr<HostRole>> start(const Config& config, StoreRole* store);
     ~HostRole();
+    // Only with the datastore at --store: whether the files have caught up with its keyring once,
+    // and so have every revocation from before this process started.
+    bool has_caught_up() const;
     void stop();
 
   private:
