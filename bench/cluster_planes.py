@@ -137,7 +137,10 @@ class Coxswain:
 
     def start_member(self) -> None:
         self.command("start-member", "m1")
-        self.pids = [member["pid"] for member in json.loads(self.command("status", "-o", "json"))["members"]]
+        # The member may not respond yet. Without a quorum, the command prints the status and exits with 1.
+        command = [str(self.coxctl), "cluster", "status", f"--dir={self.directory}", "--output=json"]
+        status = json.loads(subprocess.run(command, capture_output=True, check=False).stdout)
+        self.pids = [member["pid"] for member in status["members"]]
 
     def close(self) -> None:
         subprocess.run([self.coxctl, "cluster", "down", "--dir", self.directory], capture_output=True)

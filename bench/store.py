@@ -241,10 +241,11 @@ class Coxswain:
         self.urls = [m["client"] for m in self.members()]
 
     def members(self):
-        return json.loads(self.cluster("status", "-o", "json"))["members"]
+        # Without a quorum, it prints them and exits with 1.
+        return json.loads(self.cluster("status", "-o", "json", check=False))["members"]
 
-    def cluster(self, command, *args):
-        return subprocess.run([COXCTL, "cluster", command, "--dir", self.dir, *args], check=True, capture_output=True, text=True).stdout
+    def cluster(self, command, *args, check=True):
+        return subprocess.run([COXCTL, "cluster", command, "--dir", self.dir, *args], check=check, capture_output=True, text=True).stdout
 
     def leader_index(self):
         while True:

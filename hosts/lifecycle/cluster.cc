@@ -40,11 +40,6 @@ namespace {
 constexpr const char* kHost = "127.0.0.1";
 constexpr base::Millis kCallTimeout{3000};
 
-// Each member has a loopback address of its own for the ports of its scheduler and controllers.
-std::string component_address(std::ptrdiff_t member_index) {
-    return fmt::format("127.0.0.{}", member_index + 1);
-}
-
 // The first member's components share 127.0.0.1 with the range of --base-port, and would take one
 // of its ports as soon as the owner is down. Returns configuration lines.
 std::string disable_component_ports_in_range(const ClusterOptions& options) {
@@ -55,15 +50,6 @@ std::string disable_component_ports_in_range(const ClusterOptions& options) {
         if (port >= options.base_port && port <= options.base_port + 3 * options.members)
             out += fmt::format("{}-secure-port: 0\n", name);
     return out;
-}
-
-// With the end of its log, since a CI job discards the directory.
-base::Error exit_error(const std::string& what, const Daemon& daemon) {
-    constexpr std::size_t kShownBytes = 1000;
-    std::string log = base::read_file(daemon.log()).value_or("");
-    if (log.size() > kShownBytes) log.erase(0, log.rfind('\n', log.size() - kShownBytes) + 1);
-    if (log.ends_with('\n')) log.pop_back();
-    return base::unavailable(fmt::format("{} exited; the end of {}:\n{}", what, daemon.log(), log));
 }
 
 // False if a member's configuration turns that controller off.
@@ -131,6 +117,18 @@ std::string coxswain_program() {
     return std::filesystem::read_symlink("/proc/self/exe").replace_filename("coxswain");
 }
 
+std::string Cluster::component_address(std::size_t index) {
+    return fmt::format("127.0.0.{}", index + 1);
+}
+
+base::Error Cluster::exit_error(const std::string& what, const Daemon& daemon) {
+    constexpr std::size_t kShownBytes = 1000;
+    std::string log = base::read_file(daemon.log()).value_or("");
+    if (log.size() > kShownBytes) log.erase(0, log.rfind('\n', log.size() - kShownBytes) + 1);
+    if (log.ends_with('\n')) log.pop_back();
+    return base::unavailable(fmt::format("{} exited; the end of {}:\n{}", what, daemon.log(), log));
+}
+
 std::string Cluster::member_url(const ClusterMember& m, const char* which) const {
     const std::string_view w = which;
     const std::uint16_t port = w == "client" ? m.client_port
@@ -159,7 +157,7 @@ base::Result<Cluster> Cluster::create(const ClusterOptions& options) {
     std::error_code ec;
     if (std::filesystem::exists(options.directory, ec) &&
         !std::filesystem::is_empty(options.directory, ec))
-        return base::invalid_argument("--dir " + options.directory +
+        return base::invalid_argument("--cluster " + options.directory +
                                       " is not empty and does not contain a cluster");
     for (const std::string& name : options.api_names)
         if (const auto valid = hosts::check_host(name); !valid)
@@ -171,7 +169,7 @@ base::Result<Cluster> Cluster::create(const ClusterOptions& options) {
         if (!options.shaped_nodes.contains(fmt::format("hollow-node-{}", i)))
             ++cluster.options_.hollow_nodes;
     cluster.options_.directory = full_path(options.directory);
-    TRY_VOID(check_storable_path("--dir", cluster.options_.directory));
+    TRY_VOID(check_storable_path("--cluster", cluster.options_.directory));
     TRY_VOID(base::make_directories(cluster.options_.directory, 0700));
     cluster.origin_ = cluster.options_.directory;
     TRY_VOID(cluster.choose_ports());
@@ -244,13 +242,16 @@ base::Status Cluster::make_certificates() const {
                           m.name};
         spec.ip_addresses = {kHost, "::1", "10.96.0.1"};
         if (&m != members_.data())
-            spec.ip_addresses.push_back(component_address(&m - members_.data()));
+            spec.ip_addresses.push_back(component_address(std::size_t(&m - members_.data())));
+        // For the standbys, if there is no second member.
+        else if (options_.separate)
+            spec.ip_addresses.push_back(component_address(1));
         for (const std::string& name : options_.api_names)
             (hosts::canonical_ip(name).empty() ? spec.dns_names : spec.ip_addresses).push_back(name);
         TRY(const net::KeyPair pair, net::issue_certificate(ca, spec));
         TRY_VOID(net::write_key_pair(pair, pki(m.name)));
     }
-    return {};
+    return make_process_certificates();
 }
 
 base::Status Cluster::make_kubelet_client() const {
@@ -279,7 +280,7 @@ base::Status Cluster::make_configurations() const {
             m.name, api::json_quote(path(m.name, "data")), token(), kHost, m.peer_port, kHost,
             m.client_port, kHost, m.api_port, initial);
         std::string text =
-            fmt::format("bind-address: {}\n", component_address(&m - members_.data()));
+            fmt::format("bind-address: {}\n", component_address(std::size_t(&m - members_.data())));
         if (&m == members_.data()) text += disable_component_ports_in_range(options_);
         if (options_.insecure)
             text += "insecure: true\n";
@@ -301,6 +302,7 @@ base::Status Cluster::make_configurations() const {
         }
         TRY_VOID(write_config(m.name, placement, text));
     }
+    TRY_VOID(make_process_configurations());
     if (options_.haproxy) {
         TRY_VOID(base::make_directories(options_.directory + "/haproxy", 0700));
         HaproxyOptions options;
@@ -354,6 +356,7 @@ base::Status Cluster::save() const {
     for (const auto& m : members_)
         text += fmt::format("- {{name: {}, client: {}, peer: {}, api: {}}}\n", m.name,
                             m.client_port, m.peer_port, m.api_port);
+    if (options_.separate) text += "separate: true\n";
     text += "directory: " + api::json_quote(origin_) + "\n";
     return base::write_file_atomic(options_.directory + "/cluster.yaml", text);
 }
@@ -371,7 +374,7 @@ base::Result<Cluster> Cluster::open_even_if_moved(const std::string& directory) 
     options.directory = full_path(directory);
     auto text = base::read_file(options.directory + "/cluster.yaml");
     if (!text)
-        return base::not_found("--dir " + directory +
+        return base::not_found("--cluster " + directory +
                                " does not contain a cluster (no cluster.yaml)");
     const auto root = api::parse_yaml(*text);
     if (!root) return root.error().with_context(directory + "/cluster.yaml");
@@ -385,6 +388,8 @@ base::Result<Cluster> Cluster::open_even_if_moved(const std::string& directory) 
         options.insecure = boost::json::value_to<bool>(field(*root, "insecure"));
         options.haproxy = boost::json::value_to<bool>(field(*root, "haproxy"));
         options.hollow_nodes = boost::json::value_to<int>(field(*root, "hollow-nodes"));
+        options.separate = root->as_object().contains("separate") &&
+                           boost::json::value_to<bool>(field(*root, "separate"));
         Cluster cluster(options);
         cluster.haproxy_port_ = boost::json::value_to<std::uint16_t>(field(*root, "haproxy-port"));
         for (const auto& m : field(*root, "members").as_array())
@@ -407,6 +412,9 @@ base::Result<Cluster> Cluster::open_even_if_moved(const std::string& directory) 
 
 base::Status Cluster::start_member(const ClusterMember& m) {
     if (daemon(m.name).pid() != 0) return {};
+    if (options_.separate)
+        return daemon(m.name).start(
+            {coxswain_program(), "store", "--config", path(m.name, "store.yaml")}, orphan_signal_);
     const std::string file = path(m.name, "config.yaml");
     std::vector<std::string> command{coxswain_program(), "server", "--config", file};
     // Without this key the directory may be an earlier release's, whose --set repeated keys.
@@ -417,12 +425,17 @@ base::Status Cluster::start_member(const ClusterMember& m) {
     // Flags rather than keys: directories of earlier releases get them, and stay readable by those.
     TRY(const std::string config, base::read_file(file));
     if (!has_key(config, "role-isolation")) command.emplace_back("--role-isolation=process");
-    if (!options_.insecure && !has_key(config, "kubelet-client-certificate")) {
-        TRY_VOID(make_kubelet_client());
-        command.push_back("--kubelet-client-certificate=" + pki("kubelet-client.crt"));
-        command.push_back("--kubelet-client-key=" + pki("kubelet-client.key"));
-    }
+    TRY_VOID(add_kubelet_client(config, &command));
     return daemon(m.name).start(std::move(command), orphan_signal_);
+}
+
+base::Status Cluster::add_kubelet_client(const std::string& config,
+                                         std::vector<std::string>* command) const {
+    if (options_.insecure || has_key(config, "kubelet-client-certificate")) return {};
+    TRY_VOID(make_kubelet_client());
+    command->push_back("--kubelet-client-certificate=" + pki("kubelet-client.crt"));
+    command->push_back("--kubelet-client-key=" + pki("kubelet-client.key"));
+    return {};
 }
 
 base::Status Cluster::start_haproxy() {
@@ -443,12 +456,19 @@ base::Status Cluster::start_hollow_nodes() {
                orphan_signal_);
 }
 
-base::Result<std::vector<std::string>> Cluster::stop(int signal) const {
-    std::vector<std::string> all{"hollow-nodes", "haproxy"};
+std::vector<std::string> Cluster::daemon_names() const {
+    // The candidates release their Leases through the load balancer.
+    std::vector<std::string> out{"hollow-nodes", "haproxy"};
+    for (const ClusterProcess& process : processes())
+        out.insert(process.lease.empty() ? out.end() : out.begin(), process.name);
     for (const auto& m : members_)
-        all.push_back(m.name);
+        out.push_back(m.name);
+    return out;
+}
+
+base::Result<std::vector<std::string>> Cluster::stop(int signal) const {
     std::vector<std::string> out;
-    for (const auto& what : all) {
+    for (const auto& what : daemon_names()) {
         TRY(const bool ran, daemon(what).stop(signal));
         if (ran) out.push_back(what);
     }
@@ -476,9 +496,14 @@ MemberStatus Cluster::status(const ClusterMember& m) const {
     out.leader = response.leader() == out.id;
     out.revision = response.header().revision();
     out.applied_index = response.raftappliedindex();
-    const auto ready = http_get(member_url(m, "api") + "/readyz", admin_tls());
-    out.healthy = ready && ready->status == 200 && response.leader() != 0;
+    out.responds = true;
+    out.healthy = is_api_ready(m) && response.leader() != 0;
     return out;
+}
+
+bool Cluster::is_api_ready(const ClusterMember& m) const {
+    const auto ready = http_get(member_url(m, "api") + "/readyz", admin_tls());
+    return ready && ready->status == 200;
 }
 
 std::string Cluster::lease_holder(const ClusterMember& m, const std::string& lease) const {
@@ -509,14 +534,17 @@ base::Result<const ClusterMember*> Cluster::find(const std::string& wanted) cons
 base::Status Cluster::wait_ready(base::Millis timeout) const {
     const auto until = std::chrono::steady_clock::now() + timeout;
     for (const auto& m : members_) {
+        const std::string api =
+            options_.separate ? processes()[std::size_t(&m - members_.data())].name : m.name;
         for (;;) {
             if (daemon(m.name).pid() == 0) return exit_error("member " + m.name, daemon(m.name));
+            if (api != m.name && daemon(api).pid() == 0) return exit_error(api, daemon(api));
             const auto ready = http_get(member_url(m, "api") + "/readyz", admin_tls());
             if (ready && ready->status == 200) break;
             if (std::chrono::steady_clock::now() > until)
                 return base::unavailable(fmt::format("member {} is not ready: {}; see {}", m.name,
                                                      ready ? ready->text() : ready.error().message,
-                                                     daemon(m.name).log()));
+                                                     daemon(api).log()));
             std::this_thread::sleep_for(base::Millis(20));
         }
     }

@@ -10,6 +10,10 @@
 //   DIR/<member>/{config.yaml,log,pid,data/}
 //   DIR/haproxy/{haproxy.cfg,pid,log}, DIR/hollow-nodes/{config.yaml,nodes.json,pid,log}
 //   DIR/admin.kubeconfig
+//
+// With ClusterOptions::separate, a member's process is only its datastore, and there is more:
+//
+//   DIR/<member>/store.yaml, DIR/<process>/{config.yaml,log,pid}, DIR/pki/<process>.{crt,key}
 
 #include <cstdint>
 #include <map>
@@ -35,6 +39,7 @@ struct ClusterOptions {
     std::map<std::string, std::string> shaped_nodes;  // more hollow nodes: JSON, by name
     bool haproxy = false;
     bool insecure = false;
+    bool separate = false;                 // each component is a process of its own
     std::uint16_t base_port = 0;           // 0: free ones are chosen
     std::vector<std::string> api_names;    // more DNS names and IP addresses for the certificates
     std::vector<std::string> extra_flags;  // "key: value" lines for every member's configuration
@@ -47,6 +52,14 @@ struct ClusterMember {
     std::uint16_t api_port = 0;
 };
 
+// An API server, a controller manager or a scheduler of a cluster with separate processes.
+struct ClusterProcess {
+    std::string name;   // such as "scheduler-2"
+    std::string role;   // its command of coxswain
+    std::string lease;  // for which it is a candidate; empty for an API server
+    std::size_t index = 0;  // among those of its role
+};
+
 // What one member says of itself; unset when it does not answer.
 struct MemberStatus {
     std::uint64_t id = 0;
@@ -55,6 +68,7 @@ struct MemberStatus {
     bool leader = false;
     std::int64_t revision = 0;
     std::uint64_t applied_index = 0;
+    bool responds = false;  // its datastore does, with or without a leader
 };
 
 class Cluster {
@@ -75,6 +89,11 @@ class Cluster {
     base::Status copy_to(const std::string& directory) const;
 
     const std::vector<ClusterMember>& members() const { return members_; }
+    // The API servers first. Empty unless the cluster has separate processes.
+    std::vector<ClusterProcess> processes() const;
+    // The member whose settings and API address `process` uses.
+    const ClusterMember& member_of(const ClusterProcess& process) const;
+    const std::string& directory() const { return options_.directory; }  // absolute
     bool insecure() const { return options_.insecure; }
     bool has_haproxy() const { return options_.haproxy; }
     int hollow_nodes() const { return options_.hollow_nodes; }
@@ -97,15 +116,20 @@ class Cluster {
     bool is_running() const;
     // Each starts what is not running yet.
     base::Status start_member(const ClusterMember& member);
+    base::Status start_process(const ClusterProcess& process);
+    base::Status start_api_servers();
+    // The separate controllers and schedulers, once the API is ready. It waits for their leaders.
+    base::Status start_candidates(base::Millis timeout);
     base::Status start_haproxy();
     base::Status start_hollow_nodes();
-    // A member, "haproxy" or "hollow-nodes".
+    // A member, one of processes(), "haproxy" or "hollow-nodes".
     Daemon daemon(const std::string& what) const {
         return Daemon(what, options_.directory + "/" + what);
     }
 
     MemberStatus status(const ClusterMember& member) const;
-    // The holder of a lease in kube-system, as this member says; "" when there is none.
+    bool is_api_ready(const ClusterMember& member) const;
+    // The name of the holder of a lease in kube-system, as this member says; "" when there is none.
     std::string lease_holder(const ClusterMember& member, const std::string& lease) const;
     // Until every member that runs answers /readyz, or Unavailable.
     base::Status wait_ready(base::Millis timeout) const;
@@ -116,6 +140,20 @@ class Cluster {
 
   private:
     explicit Cluster(ClusterOptions options) : options_(std::move(options)) {}
+    // The loopback address of the health and metrics ports of the controllers and the scheduler
+    // with this index.
+    static std::string component_address(std::size_t index);
+    // With the end of its log, since a CI job discards the directory.
+    static base::Error exit_error(const std::string& what, const Daemon& daemon);
+    // Of all its daemons, in the order in which they stop.
+    std::vector<std::string> daemon_names() const;
+    // Frees the Lease if `stopped` has left it behind, after a kill or in a clone.
+    void release_abandoned_lease(const ClusterProcess& stopped) const;
+    base::Status make_process_certificates() const;
+    base::Status make_process_configurations() const;
+    // Adds the flags to the command of an API server, unless the text `config` has the keys.
+    base::Status add_kubelet_client(const std::string& config,
+                                    std::vector<std::string>* command) const;
     // Of the store's cluster: its members' ids follow from it.
     std::string token() const;
     base::Status wait_for_path(const std::string& path, base::Millis timeout) const;

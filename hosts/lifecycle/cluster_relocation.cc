@@ -82,10 +82,10 @@ base::Status Cluster::relocate(std::uint16_t base_port) {
     const std::string snapshot = options_.directory + kRelocationSnapshot;
     std::error_code ec;
     if (has_moved()) {
-        TRY_VOID(check_storable_path("--dir", options_.directory));
+        TRY_VOID(check_storable_path("--cluster", options_.directory));
         TRY(const auto lock, base::PlaceInUse::claim(options_.directory));
-        for (const ClusterMember& member : members_)
-            if (daemon(member.name).pid() != 0)
+        for (const std::string& name : daemon_names())
+            if (daemon(name).pid() != 0)
                 return base::invalid_argument(
                     "the cluster was moved while it was running; run coxctl cluster down first");
         TRY_VOID(save());  // records the origin, before the config files change

@@ -24,6 +24,7 @@ KUBECTL = str(SOURCE / ".cache/kubectl/kubectl")
 # Without one of these, a test program is skipped from its first use on.
 TOOLS = {"curl", "etcd", "etcdctl", "haproxy", "helm", "kubectl", "nghttp", "node", "openssl"}
 SANITIZER_REPORT = re.compile(r"ERROR: \w+Sanitizer|:\d+:\d+: runtime error: ")
+os.environ.pop("COXCTL_CLUSTER_DIR", None)  # the developer's own cluster
 HAPROXY_USER = [] if os.getuid() == 0 else ["--user", ""]  # of coxctl haproxy-config: only root can switch users
 
 
@@ -182,13 +183,17 @@ class Cluster:
         run(program, "cluster", "up", "--dir", self.dir, *flags, timeout=90)
 
     def status(self):
-        return json.loads(run(COXCTL, "cluster", "status", "--dir", self.dir, "-o", "json"))
+        """Also of a cluster without a quorum, for which coxctl adds an error and exits with 1."""
+        code, output = self.cluster("status", "-o", "json", check=False)
+        if code != 0 and "coxctl: the cluster has no quorum" not in output:
+            raise Failure(f"coxctl cluster status: exit code {code}\n  {output}")
+        return json.loads(output.splitlines()[0])
 
     def coxctl(self, *args, **kw):
         return run(COXCTL, *args, "--cluster", self.dir, **kw)
 
     def cluster(self, *args, **kw):
-        return run(COXCTL, "cluster", args[0], "--dir", self.dir, *args[1:], **kw)
+        return run(COXCTL, "cluster", args[0], "--cluster", self.dir, *args[1:], **kw)
 
     def kubectl(self, *args, **kw):
         return kubectl(*args, config=self.kubeconfig, **kw)
@@ -207,7 +212,7 @@ class Cluster:
 
     def check_logs(self):
         """Fails on a hidden fault since the last call."""
-        for log in pathlib.Path(self.dir).glob("m*/log"):
+        for log in pathlib.Path(self.dir).glob("*/log"):
             with log.open(errors="replace") as file:
                 file.seek(self.log_offsets.get(log, 0))
                 lines = file.read().splitlines()

@@ -13,12 +13,14 @@
 #include "hosts/lifecycle/local/owned.h"
 #include "hosts/lifecycle/manifests.h"
 #include "hosts/lifecycle/shell.h"
+#include "tools/coxctl/cluster_status.h"
 
 namespace tools {
 
 namespace {
 
 constexpr base::Millis kReadyTimeout{30'000};
+constexpr const char* kClusterVariable = "COXCTL_CLUSTER_DIR";
 
 int report(const base::Status& status) {
     if (status) return 0;
@@ -38,9 +40,11 @@ struct StartFlags {
 base::Status start_cluster(Cluster& cluster, std::vector<Manifest> manifests) {
     for (const auto& member : cluster.members())
         TRY_VOID(cluster.start_member(member));
+    TRY_VOID(cluster.start_api_servers());
     TRY_VOID(cluster.wait_ready(kReadyTimeout));
     TRY_VOID(cluster.start_haproxy());
     TRY_VOID(cluster.wait_api(kReadyTimeout));
+    TRY_VOID(cluster.start_candidates(kReadyTimeout));
     // Running hollow nodes do not replace a deleted Node in time.
     const bool had_nodes = cluster.daemon("hollow-nodes").pid() != 0;
     TRY_VOID(cluster.start_hollow_nodes());
@@ -77,52 +81,17 @@ base::Status down(const std::string& directory, bool remove) {
     return {};
 }
 
-boost::json::object status_json(const Cluster& cluster) {
-    boost::json::array members;
-    // Those that hang are not asked again and again.
-    const ClusterMember* healthy = nullptr;
-    for (const auto& m : cluster.members()) {
-        const auto s = cluster.status(m);
-        if (s.healthy && healthy == nullptr) healthy = &m;
-        members.push_back(boost::json::object{{"id", fmt::format("{:x}", s.id)},
-                                              {"name", m.name},
-                                              {"pid", s.pid},
-                                              {"leader", s.leader},
-                                              {"healthy", s.healthy},
-                                              {"client", cluster.member_url(m, "client")},
-                                              {"peer", cluster.member_url(m, "peer")},
-                                              {"api", cluster.member_url(m, "api")},
-                                              {"revision", s.revision},
-                                              {"applied_index", s.applied_index}});
-    }
-    boost::json::object out{{"members", std::move(members)}};
-    out["haproxy"] = nullptr;
-    if (cluster.has_haproxy())
-        out["haproxy"] = boost::json::object{{"pid", cluster.daemon("haproxy").pid()},
-                                             {"api", cluster.api_url()}};
-    const auto holder = [&](const char* lease) {
-        return healthy == nullptr ? std::string() : cluster.lease_holder(*healthy, lease);
-    };
-    out["controllers_leader"] = holder("kube-controller-manager");
-    out["scheduler_leader"] = holder("kube-scheduler");
-    out["ca"] = cluster.insecure() ? "" : cluster.pki("ca.crt");
-    out["cert"] = cluster.insecure() ? "" : cluster.pki("admin.crt");
-    out["key"] = cluster.insecure() ? "" : cluster.pki("admin.key");
-    out["server"] = cluster.api_url();
-    out["kubeconfig"] = cluster.kubeconfig_path();
-    return out;
-}
-
 volatile std::sig_atomic_t g_is_stopping = 0;
 
 // In the foreground: until a signal, or until no member runs.
 base::Status announce_and_serve(const Cluster& cluster, const StartFlags& flags) {
     fmt::print(stderr, "all {} members are ready\n", cluster.members().size());
     if (flags.format == "json")
-        fmt::print("{}\n", boost::json::serialize(status_json(cluster)));
+        fmt::print("{}\n", boost::json::serialize(cluster_status_json(cluster)));
     else
-        fmt::print("export KUBECONFIG={}\nkubectl get nodes\n{}",
-                   shell_word(cluster.kubeconfig_path()),
+        fmt::print("export KUBECONFIG={}\nexport {}={}\nkubectl get nodes\n{}",
+                   shell_word(cluster.kubeconfig_path()), kClusterVariable,
+                   shell_word(cluster.directory()),
                    flags.foreground ? "the cluster is ready\n" : "");
     std::fflush(stdout);
     while (flags.foreground && g_is_stopping == 0) {
@@ -174,7 +143,7 @@ base::Result<int> run_with_cluster(StartFlags flags, const std::vector<std::stri
     cluster.end_with_this_process(SIGKILL);
     TRY_VOID(start_cluster(cluster, std::move(fixture.manifests)));
     ::setenv("KUBECONFIG", cluster.kubeconfig_path().c_str(), 1);
-    ::setenv("COXCTL_CLUSTER_DIR", options.directory.c_str(), 1);
+    ::setenv(kClusterVariable, options.directory.c_str(), 1);
     if (!command.empty()) return run_owned(command, STDOUT_FILENO);
     fmt::print("{}\n", cluster.kubeconfig_path());
     std::fflush(stdout);
@@ -185,40 +154,53 @@ base::Result<int> run_with_cluster(StartFlags flags, const std::vector<std::stri
 
 base::Status print_cluster(const std::string& directory, const std::string& format) {
     TRY(const Cluster cluster, Cluster::open(directory));
-    const auto json = status_json(cluster);
-    if (format == "json") {
-        fmt::print("{}\n", boost::json::serialize(json));
-        return {};
-    }
-    fmt::print("{:<8} {:<18} {:<8} {:<8} {:<8} {:<10} {}\n", "NAME", "ID", "PID", "HEALTHY",
-               "LEADER", "REVISION", "API");
-    for (const auto& m : json.at("members").as_array()) {
-        const auto& o = m.as_object();
-        auto text = [&](const char* key) { return std::string(o.at(key).as_string()); };
-        fmt::print("{:<8} {:<18} {:<8} {:<8} {:<8} {:<10} {}\n", text("name"), text("id"),
-                   o.at("pid").as_int64(), o.at("healthy").as_bool() ? "yes" : "no",
-                   o.at("leader").as_bool() ? "yes" : "no", o.at("revision").as_int64(),
-                   text("api"));
-    }
-    if (cluster.has_haproxy())
-        fmt::print("haproxy  {} (pid {})\n", cluster.api_url(), cluster.daemon("haproxy").pid());
-    fmt::print("controllers run on: {}\nscheduler runs on: {}\nkubeconfig: {}\n",
-               std::string(json.at("controllers_leader").as_string()),
-               std::string(json.at("scheduler_leader").as_string()), cluster.kubeconfig_path());
-    return {};
+    return print_cluster_status(cluster, format == "json");
+}
+
+// The separate process that `which` names, or the one that leads the role `which`. Nullopt if it is
+// neither, and so may name a member.
+base::Result<std::optional<ClusterProcess>> find_process(const Cluster& cluster,
+                                                         const std::string& which) {
+    std::string name = which;
+    const bool is_role = which == "controllers" || which == "scheduler";
+    if (is_role && cluster.processes().empty())
+        return base::invalid_argument(
+            "no such member: " + which + "; only a cluster with --separate has such a process");
+    if (is_role) name = cluster_status_json(cluster).at(which + "_leader").as_string();
+    for (const ClusterProcess& process : cluster.processes())
+        if (process.name == name) return std::optional(process);
+    if (is_role) return base::unavailable("no process of this cluster leads the " + which);
+    return std::optional<ClusterProcess>();
 }
 
 base::Status signal_member(const std::string& directory, const std::string& which, int signal) {
     TRY(Cluster cluster, Cluster::open(directory));
-    TRY(const ClusterMember* member, cluster.find(which));
-    TRY(const bool ran, cluster.daemon(member->name).stop(signal));
-    if (!ran) return base::unavailable("member " + member->name + " is not running");
-    fmt::print("{}\n", member->name);
+    TRY(const auto process, find_process(cluster, which));
+    std::string name = process ? process->name : "";
+    if (!process) {
+        TRY(const ClusterMember* member, cluster.find(which));
+        name = member->name;
+    }
+    const std::string what = process ? name : "member " + name;
+    const int pid = cluster.daemon(name).pid();
+    TRY(const bool ran, cluster.daemon(name).stop(signal));
+    if (!ran) return base::unavailable(what + " is not running");
+    const bool led = which == "leader" || (process && which != name);
+    fmt::print(stderr, "{} {} (pid {}){}. To start it again, run coxctl cluster start-member {}\n",
+               signal == SIGKILL ? "killed" : "stopped", what, pid,
+               led ? ", which was the leader" : "", name);
+    fmt::print("{}\n", name);
     return {};
 }
 
 base::Status start_member(const std::string& directory, const std::string& which) {
     TRY(Cluster cluster, Cluster::open(directory));
+    TRY(const auto process, find_process(cluster, which));
+    if (process) {
+        TRY_VOID(cluster.start_process(*process));
+        fmt::print("{}\n", process->name);
+        return {};
+    }
     TRY(const ClusterMember* member, cluster.find(which));
     TRY_VOID(cluster.start_member(*member));
     fmt::print("{}\n", member->name);
@@ -241,6 +223,9 @@ std::vector<CLI::Option*> add_creation_flags(CLI::App* app, StartFlags& flags) {
             ->allow_extra_args(false),
         app->add_option("--scenario", flags.sources.scenario,
                         "Use the cluster and the node pools of this scenario, without its steps."),
+        app->add_flag("--separate", options.separate,
+                      "Run the datastore members, the API servers, the controllers and the "
+                      "scheduler as separate processes, with a standby for each of the last two."),
         app->add_flag("--haproxy", options.haproxy, "Run HAProxy in front of the API servers."),
         app->add_flag(
             "--insecure", options.insecure,
@@ -278,7 +263,7 @@ void add_run_command(CLI::App* cluster, int* exit_code) {
         "run",
         "Run the command after -- with KUBECONFIG set to a temporary cluster, and return its exit "
         "code.");
-    auto* from = app->add_option("--from", flags.original,
+    auto* from = app->add_option("--from,--cluster", flags.original,
                                  "Clone the running or stopped cluster in this directory.")
                      ->check(CLI::ExistingDirectory);
     for (CLI::Option* option : add_creation_flags(app, flags))
@@ -320,8 +305,16 @@ void add_cluster_commands(CLI::App& app, int* exit_code) {
     static bool remove = false;
     auto command = [&](const char* name, const char* help) {
         auto* sub = cluster->add_subcommand(name, help);
-        sub->add_option("--dir", options.directory,
-                        "Directory that holds the local cluster's configuration, data and logs.")
+        // CLI11 also applies the variable to the commands that were not chosen.
+        const auto set = [sub](const std::string& value) {
+            if (!sub->parsed()) return;
+            if (value.empty()) throw CLI::RequiredError("--cluster");
+            options.directory = value;
+        };
+        sub->add_option_function<std::string>(
+               "--cluster,--dir", set,
+               "Directory that holds the local cluster's configuration, data and logs.")
+            ->envname(kClusterVariable)
             ->required();
         return sub;
     };
@@ -349,7 +342,6 @@ void add_cluster_commands(CLI::App& app, int* exit_code) {
     add_start_flags(clone_command, flags);
     clone_command->callback([exit_code] {
         flags.original = std::exchange(options.directory, destination);
-        if (flags.original.empty()) throw CLI::RequiredError("--dir");
         *exit_code = report(up(flags));
     });
 
@@ -358,7 +350,9 @@ void add_cluster_commands(CLI::App& app, int* exit_code) {
     down_command->callback([exit_code] { *exit_code = report(down(options.directory, remove)); });
 
     auto* status_command =
-        command("status", "Show each member's health and endpoints, and the current leaders.");
+        command("status",
+                "Show each member's health and endpoints, and the current leaders. Exit with 1 if "
+                "the cluster has no quorum.");
     status_command->add_option("-o,--output", format, "Output format: table or json.")
         ->check(CLI::IsMember({"table", "json"}))
         ->capture_default_str();
@@ -367,7 +361,10 @@ void add_cluster_commands(CLI::App& app, int* exit_code) {
 
     auto member_command = [&](const char* name, const char* help, auto run) {
         auto* sub = command(name, help);
-        sub->add_option("member", which, "Member name, member ID, or \"leader\".")->required();
+        sub->add_option("member", which,
+                        "Member name, member ID, or \"leader\". In a cluster with --separate, also "
+                        "a process's name, or \"controllers\" or \"scheduler\" for their leader.")
+            ->required();
         sub->callback([exit_code, run] { *exit_code = report(run()); });
     };
     member_command("stop-member", "Stop a member gracefully (SIGTERM).",
