@@ -15,7 +15,7 @@ sources = files(
   'lifecycle/own_address.cc', 'lifecycle/recovery.cc', 'lifecycle/role_channel.cc', 'lifecycle/runbook.cc', 'lifecycle/standby.cc', 'lifecycle/systemd_notify.cc',
   'lifecycle/systemd_unit.cc', 'lifecycle/role_serving.cc', 'lifecycle/role_supervisor.cc', 'lifecycle/secret_rotation.cc', 'lifecycle/secrets.cc', 'lifecycle/settings.cc', 'lifecycle/wake_clients.cc',
   'lifecycle/config_check.cc', 'lifecycle/cluster_relocation.cc', 'lifecycle/manifests.cc', 'lifecycle/local/owned.cc',
-  'lifecycle/local/port_reservation.cc', 'lifecycle/local/temporary_cluster.cc', 'lifecycle/cluster_processes.cc')
+  'lifecycle/local/port_reservation.cc', 'lifecycle/local/temporary_cluster.cc', 'lifecycle/cluster_processes.cc', 'lifecycle/separate_hosts.cc')
 sources += files(
   'lifecycle/derived_objects.cc', 'lifecycle/live_cluster.cc', 'lifecycle/spec/spec.cc', 'lifecycle/spec/trial.cc',
   'lifecycle/agent/cluster_lock.cc', 'lifecycle/agent/configuration.cc', 'lifecycle/agent/inspection.cc',

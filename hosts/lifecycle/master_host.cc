@@ -15,6 +15,7 @@
 #include "hosts/lifecycle/config_lines.h"
 #include "hosts/lifecycle/own_address.h"
 #include "hosts/lifecycle/remove_tree.h"
+#include "hosts/lifecycle/separate_hosts.h"
 #include "hosts/lifecycle/settings.h"
 #include "hosts/lifecycle/spec/convergence.h"
 #include "hosts/lifecycle/spec/trial.h"
@@ -135,7 +136,9 @@ base::Result<MasterHost> MasterHost::open(const std::string& directory) {
     }
     const std::string file = directory + "/config.yaml";
     TRY(const Settings config, parse_settings(*text, file));
-    for (const char* key : {"name", "data-dir", "advertise-peer", "advertise-client", "listen-api"})
+    std::vector required{"name", "data-dir", "advertise-peer", "advertise-client"};
+    if (separate_role(directory) != "store") required.push_back("listen-api");
+    for (const char* key : required)
         if (config.list(key).empty())
             return base::data_loss(fmt::format("{}: the key {} is missing", file, key));
     const auto endpoint = [&](const char* key) {

@@ -9,6 +9,7 @@
 #include "hosts/lifecycle/host_store.h"
 #include "hosts/lifecycle/http_call.h"
 #include "hosts/lifecycle/progress.h"
+#include "hosts/lifecycle/separate_hosts.h"
 #include "kvstore/proto/rpc.pb.h"
 
 namespace tools {
@@ -132,7 +133,12 @@ base::Status run_secrets_command(const std::string& directory, const std::string
                                                            : "with a new key");
     };
     change.commit = [&] { return run_secrets_change(directory, kind); };
-    return run_joint_change(host, change, options);
+    if (separate_role(directory).empty()) return run_joint_change(host, change, options);
+    // Separate members have no agents, and no other operation that the lock would keep out.
+    TRY(const std::string plan, change.plan());
+    if (!options.dry_run) return change.commit();
+    fmt::print("{}", plan);
+    return {};
 }
 
 base::Status print_secrets_status(const std::string& directory, bool json) {

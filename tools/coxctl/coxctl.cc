@@ -16,6 +16,7 @@
 #include "tools/coxctl/explain_command.h"
 #include "tools/coxctl/help.h"
 #include "tools/coxctl/host_commands.h"
+#include "tools/coxctl/separate_commands.h"
 #include "tools/coxctl/store_commands.h"
 #include "tools/describe.h"
 
@@ -37,6 +38,7 @@ int main(int argc, char** argv) {
     tools::add_recovery_commands(app, &exit_code);
     tools::add_host_admin_commands(app, &exit_code);
     tools::add_credential_commands(app, &exit_code);
+    tools::add_separate_commands(app, &exit_code);
     tools::add_migrate_commands(app, &exit_code);
     tools::add_balancer_commands(app, &exit_code);
     tools::add_cluster_commands(app, &exit_code);

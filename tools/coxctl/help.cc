@@ -15,7 +15,7 @@ using TextPair = std::pair<std::string_view, const char*>;
 
 // A command that is in none of these appears under the last.
 constexpr TextPair kCommandGroups[] = {
-    {"Set up", "init join token leave addons migrate standby cluster"},
+    {"Set up", "init join token leave addons migrate standby separate cluster"},
     {"Inspect", "doctor status top bench explain-scheduling"},
     {"Operate", "start stop restart config upgrade rollout"},
     {"Back up and recover", "snapshot restore recover runbook"},

@@ -3,14 +3,41 @@
 #include <CLI/CLI.hpp>
 
 #include "hosts/lifecycle/join_host.h"
+#include "hosts/lifecycle/separate_hosts.h"
 #include "tools/coxctl/host_commands.h"
 #include "tools/coxctl/store_client.h"
 
 namespace tools {
 
+namespace {
+
+// The other commands manage `coxswain server`, through its unit, its agent or its API server.
+base::Status check_applies(const std::string& parent, const std::string& name,
+                           const std::string& directory) {
+    const std::string role = separate_role(directory);
+    if (role.empty()) return {};
+    const std::string command = parent == "coxctl" ? name : parent + " " + name;
+    const bool needs_only_store = parent == "separate" || parent == "secrets" ||
+                                  parent == "kubeconfig" || command == "revoke user" ||
+                                  command == "revoke kubeconfig" || command == "certs status";
+    if (role == "store" && needs_only_store) return {};
+    return {base::Error(
+        base::Code::kFailedPrecondition,
+        fmt::format("{} belongs to a separate {} process, and coxctl {} needs {}", directory, role,
+                    command,
+                    needs_only_store ? "a datastore member or a control-plane node"
+                                     : "a control-plane node from coxctl init or coxctl join"))};
+}
+
+}  // namespace
+
 CLI::App* host_command(CLI::App& parent, int* exit_code, const char* name, const char* help,
                        std::function<base::Status()> run, std::string* directory) {
-    auto* sub = file_command(parent, exit_code, name, help, std::move(run));
+    const auto checked = [&parent, name, directory, unchecked = std::move(run)]() -> base::Status {
+        TRY_VOID(check_applies(parent.get_name(), name, *directory));
+        return unchecked();
+    };
+    auto* sub = file_command(parent, exit_code, name, help, checked);
     // CLI11 also applies the variable to the commands that were not chosen, which share
     // `directory`.
     const auto set = [sub, directory](const std::string& value) {

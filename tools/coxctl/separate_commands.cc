@@ -1,0 +1,90 @@
+// `coxctl separate init` and `coxctl separate issue`.
+
+#include "tools/coxctl/separate_commands.h"
+
+#include <CLI/CLI.hpp>
+
+#include "hosts/lifecycle/separate_hosts.h"
+#include "tools/coxctl/host_commands.h"
+
+namespace tools {
+namespace {
+
+// host_command() adds --output, but these commands print only a command line.
+CLI::App* separate_command(CLI::App& parent, int* exit_code, const char* name, const char* help,
+                           std::function<base::Status()> run, std::string* directory) {
+    CLI::App* command = host_command(parent, exit_code, name, help, std::move(run), directory);
+    command->remove_option(command->get_option("--output"));
+    return command;
+}
+
+void add_process_settings_flag(CLI::App* command, std::vector<std::string>* settings) {
+    command
+        ->add_option("--set", *settings,
+                     "Add a \"flag: value\" line to the process's configuration. Repeatable.")
+        ->allow_extra_args(false);
+}
+
+void add_separate_init(CLI::App& parent, int* exit_code) {
+    static SeparateClusterOptions options{.directory = kHostDirectory};
+    CLI::App* init = separate_command(
+        parent, exit_code, "init",
+        "Create the CAs and keys of a new cluster, and configure this host's datastore member.",
+        [] { return init_separate_cluster(options); }, &options.directory);
+    init->add_option("--store", options.stores,
+                     "Name and address of every datastore member, as NAME=HOST,NAME=HOST.")
+        ->delimiter(',')
+        ->allow_extra_args(false)
+        ->required();
+    init->add_option("--api-address", options.api_names,
+                     "Host or host:port at which clients reach the API: a load balancer, or the "
+                     "only API server. Further ones are added to the serving certificates.")
+        ->delimiter(',')
+        ->allow_extra_args(false)
+        ->required();
+    init->add_option("--name", options.name,
+                     "Name of this host's member in --store. Default: the hostname.");
+    add_process_settings_flag(init, &options.settings);
+}
+
+void add_separate_issue(CLI::App& parent, int* exit_code) {
+    static std::string directory = kHostDirectory;
+    static ProcessRequest request;
+    const auto run = []() -> base::Status {
+        TRY(const MasterHost host, MasterHost::open(directory));
+        return issue_process(host, request);
+    };
+    CLI::App* issue = separate_command(
+        parent, exit_code, "issue",
+        "Write a directory with the credentials and the configuration of one process. Run it on a "
+        "datastore member or a control-plane node.",
+        run, &directory);
+    issue->add_option("role", request.role, "The command of coxswain that the process runs.")
+        ->check(CLI::IsMember({"store", "apiserver", "controllers", "scheduler"}))
+        ->required();
+    issue->add_option("--to", request.output, "Empty or new directory to write.")->required();
+    issue->add_option("--name", request.name,
+                      "Name of the process. It is required for a datastore member.");
+    issue->add_option("--address", request.address,
+                      "IP or IP:PORT on which the API server listens, or the host of a datastore "
+                      "member that joins a running cluster.");
+    issue->add_option("--server", request.server,
+                      "Host or host:port of the API, for the controllers or the scheduler. "
+                      "Default: the cluster's API address.");
+    issue->add_option("--install-dir", request.install_directory,
+                      "Path that the directory will have on the process's host. Default: "
+                      "/etc/coxswain for a datastore member, otherwise /etc/coxswain-ROLE.");
+    add_process_settings_flag(issue, &request.settings);
+}
+
+}  // namespace
+
+void add_separate_commands(CLI::App& app, int* exit_code) {
+    CLI::App* separate = app.add_subcommand(
+        "separate", "Set up the control plane's components as separate processes on hosts.");
+    separate->require_subcommand(1);
+    add_separate_init(*separate, exit_code);
+    add_separate_issue(*separate, exit_code);
+}
+
+}  // namespace tools
