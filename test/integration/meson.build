@@ -35,7 +35,7 @@ foreach name : ['etcd_api', 'etcd_auth', 'member', 'leadership', 'etcd_breadth',
     'encryption_file', 'encryption_hosts', 'flow_control', 'handshakes', 'overload', 'sso', 'external_access', 'admission_config', 'admission_scope', 'server_files', 'dual_stack',
     'dual_stack_controllers', 'devices', 'upstream_flags', 'revocation', 'hardening', 'migration', 'migration_systemd', 'egress', 'limits', 'launchers', 'local_cluster', 'simulate',
     'simulate_inputs', 'simulate_model', 'simulate_check', 'simulate_gate', 'cluster_run', 'old_objects', 'write_semantics', 'api_surface', 'emulation',
-    'object_invariants', 'tenants', 'cluster_chaos', 'bench_etcd', 'election']
+    'object_invariants', 'tenants', 'cluster_chaos', 'bench_etcd', 'election', 'separate_local', 'separate_hosts']
   test(name, in_own_network, args: [python.full_path(), files(name + '_test.py')], protocol: 'tap', timeout: 600,
     suite: ['integration'] + (name in sanitized ? ['asan'] : []), depends: [programs, also_runs.get(name, [])],
     env: integration_env, priority: name in long_ones ? 1 : 0)
