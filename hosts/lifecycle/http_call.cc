@@ -22,7 +22,9 @@ base::Result<net::Response> http_call(const std::string& url, std::optional<net:
     net::ClientOptions options;
     const auto slash = url.find('/', url.find("://") + 3);
     TRY(options.endpoint, net::Endpoint::parse(url.substr(0, slash)));
-    options.tls = std::move(tls);
+    // Callers that always pass settings have empty ones for a cluster without TLS.
+    const bool is_unset = tls && tls->ca.empty() && tls->certificate.empty() && !tls->skip_verify;
+    if (!is_unset || !url.starts_with("http://")) options.tls = std::move(tls);
     options.proxy = std::move(proxy);
     options.bearer_token = std::move(bearer_token);
     net::Request request;

@@ -45,6 +45,7 @@ net::GrpcChannelOptions Target::channel() const {
     net::GrpcChannelOptions options;
     options.endpoints = endpoints;
     options.tls = tls;
+    options.max_message = INT32_MAX;  // as in etcd's client: a range has no size limit
     return options;
 }
 
