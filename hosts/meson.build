@@ -30,6 +30,7 @@ sources += files(
   'lifecycle/doctor/diagnose_hosts.cc', 'lifecycle/doctor/diagnose_api.cc', 'lifecycle/backup/snapshot_objects.cc',
   'lifecycle/addons.cc', 'lifecycle/upgrade.cc', 'lifecycle/kubernetes_upgrade.cc', 'lifecycle/quarantine.cc',
   'lifecycle/remove_tree.cc', 'lifecycle/worker/cluster_profile.cc', 'lifecycle/worker/pod_tunnel.cc')
+sources += files('lifecycle/doctor/local_doctor.cc')
 lifecycle_lib = static_library('hosts_lifecycle', joined ? run_command(join, sources, check: true).stdout().strip().split('\n') : sources,
   link_with: secretbox_lib, override_options: small, dependencies: [hosts_dep, kv_admin_dep, client_dep, dep_libyaml, dependency('zlib', include_type: 'system')])
 lifecycle_dep = declare_dependency(link_with: lifecycle_lib, dependencies: [hosts_dep, kv_admin_dep, client_dep])

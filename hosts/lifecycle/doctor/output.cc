@@ -1,5 +1,7 @@
 // The findings as text, as JSON, and in a support bundle.
 
+#include "hosts/lifecycle/doctor/output.h"
+
 #include <boost/json.hpp>
 #include <numeric>
 
@@ -19,9 +21,9 @@ namespace {
 constexpr std::size_t kTarBlock = 512;
 
 // A regular file in POSIX's ustar format.
-std::string tar_entry(const char* name, const std::string& content) {
+std::string tar_entry(const std::string& name, const std::string& content) {
     constexpr std::size_t kModeAt = 100, kChecksumAt = 148, kMagicAt = 257;
-    std::string out = std::string("coxswain-support/") + name;
+    std::string out = "coxswain-support/" + name;
     out.resize(kModeAt);
     // Mode, owner, group, size, time, a blank checksum and the type.
     out += fmt::format("0000600 0000000 0000000 {:011o} {:011o} {:8}0", content.size(),
@@ -60,7 +62,11 @@ std::string findings_text(const std::vector<Finding>& findings) {
 }
 
 json::value findings_json(const Facts& facts) {
-    const auto [findings, unfinished] = diagnose(facts);
+    return diagnosis_json(diagnose(facts));
+}
+
+json::value diagnosis_json(const Diagnosis& diagnosis) {
+    const auto& [findings, unfinished] = diagnosis;
     const char* clean = unfinished.empty() ? "healthy" : "incomplete";
     const auto severity = [](const Finding& f) { return f.is_error ? "error" : "warning"; };
     json::array list;
@@ -99,10 +105,18 @@ base::Status write_support_bundle(const MasterHost& host, const Facts& facts,
                                   const std::string& path) {
     const auto log = host.recent_log();
     if (!log) say("the bundle lacks this node's log: {}", log.error().message);
-    const std::string archive = tar_entry("findings.json", json::serialize(findings_json(facts))) +
-                                tar_entry("facts.json", json_of(facts)) +
-                                (log ? tar_entry("log", without_url_paths(*log)) : "") +
-                                std::string(2 * kTarBlock, '\0');
+    std::map<std::string, std::string> files{
+        {"findings.json", json::serialize(findings_json(facts))}, {"facts.json", json_of(facts)}};
+    if (log) files["log"] = *log;
+    return write_support_archive(files, path);
+}
+
+base::Status write_support_archive(const std::map<std::string, std::string>& files,
+                                   const std::string& path) {
+    std::string archive;
+    for (const auto& [name, content] : files)
+        archive += tar_entry(name, name.ends_with("log") ? without_url_paths(content) : content);
+    archive += std::string(2 * kTarBlock, '\0');
     net::Gzip gzip;
     gzip.add(net::Gzip::checksum(archive), archive.size());
     return base::write_file_atomic(
