@@ -31,6 +31,10 @@ sources = files(
   'coxctl/cluster_status.cc', 'coxctl/separate_commands.cc',
   'coxctl/credential_commands.cc', 'coxctl/migrate_commands.cc', 'coxctl/store_client.cc', 'coxctl/top_command.cc',
   'coxctl/operation_commands.cc', 'coxctl/help.cc', 'coxctl/host_flags.cc')
+sources += files(
+  'coxctl/auth_commands.cc', 'coxctl/command_line.cc', 'coxctl/etcdctl_format.cc', 'coxctl/lease_commands.cc', 'coxctl/lock_command.cc',
+  'coxctl/output.cc', 'coxctl/responses.cc', 'coxctl/store_connection.cc', 'coxctl/stored_value.cc', 'coxctl/txn_command.cc',
+  'coxctl/watch_command.cc', 'coxctl/doctor_command.cc')
 coxctl_exe = executable('coxctl', joined ? run_command(join, sources, check: true).stdout().strip().split('\n') : sources,
   install: true, link_with: [describe_lib, load_lib, migration_lib, worker_lib], override_options: small,
   dependencies: [program_dep, dep_cli, lifecycle_dep, scheduler_dep, top_dep])

@@ -6,7 +6,7 @@ import shutil
 import subprocess
 
 from api import FAILED, Api, Credentials
-from harness import COXCTL, COXSWAIN, eventually, run
+from harness import COXCTL, COXSWAIN, Failure, eventually, run
 from hosts import DISKS, NETWORK, Host
 from slowness import SlowDisk
 
@@ -58,7 +58,10 @@ class Master(VipHost):
     def store(self):
         """Of this member alone: the others may be cut off."""
         own = ("--cacert", self.dir / "ca.crt", "--cert", self.dir / "master.pem", "--key-file", self.dir / "master.pem", "--endpoints", f"{self.address}:2379")
-        return json.loads(self.coxctl("status", "-o", "json", "--timeout-ms", 1000, *own))["members"][0]
+        code, text = self.coxctl("status", "-o", "json", "--timeout-ms", 1000, *own, check=False)
+        if code != 0 and "has no leader" not in text:
+            raise Failure(text)
+        return json.loads(text.splitlines()[0])["members"][0]
 
     def is_ready(self):
         """Asked from outside of the network that is cut: so are all questions below."""

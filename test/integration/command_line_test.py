@@ -26,7 +26,7 @@ def bad_flags_are_named():
     refused([COXSWAIN, "apiserver", "--insecure"], "--store")
     refused([COXSWAIN, "server", "--insecure", "--etcd-compaction-interval", "soon"], "--etcd-compaction-interval", "soon")
     refused([COXSWAIN, "store", "--auto-tls", "--ca-file", "x"], "--auto-tls", "--ca-file")
-    refused([COXCTL, "get", "x"], "--cluster", "--endpoints")
+    refused([COXCTL, "status"], "--cluster", "--endpoints")
     refused([COXCTL, "cluster", "up", "--dir", "/tmp/never-made", "--members", "2"], "--members")
 
 

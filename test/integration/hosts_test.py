@@ -268,6 +268,8 @@ def a_host_gets_another_address():
     balance(a)
     contains(d.coxctl("status"), d.address)
     contains(d.coxctl("status"), "name=d")
+    elsewhere = {"COXSWAIN_HOST_DIR": "/missing", "COXCTL_ENDPOINTS": "nonsense", "ETCDCTL_ENDPOINTS": "nonsense"}
+    contains(run(COXCTL, "status", "--host-dir", d.dir, env=elsewhere), "name=d")
 
 
 def write_without_a_majority(host):
@@ -394,7 +396,9 @@ def a_standby_takes_the_place_of_a_cluster_that_is_gone():
     code, out = e.coxctl("standby", "promote", check=False)
     contains(out, "has quorum")
     b.kill()
-    contains(e.coxctl("standby", "status"), "no control-plane node responds")
+    code, out = e.coxctl("standby", "status", check=False)
+    equal(code, 1)
+    contains(out, "no control-plane node responds")
     # Without the data that it has replicated, a promotion would start an empty cluster.
     e.coxctl("stop")
     data = e.state() / "data"

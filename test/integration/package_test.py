@@ -159,7 +159,7 @@ def shells_complete_its_commands():
                            'echo "${COMPREPLY[@]}"').split()
     equal(bash("coxctl", "ini"), ["init"])
     equal(bash("coxctl", "cluster", "kill"), ["kill-member"])
-    equal(bash("coxctl", "get", "--output", ""), ["table", "json"])
+    equal(bash("coxctl", "get", "--output", ""), ["table", "json", "yaml"])
     equal(bash("coxctl", "get", "-o", "=", "j"), ["json"])
     equal(bash("coxctl", "snapshot", "status", ""), [], "a file's name")
     equal(bash("coxswain", "server", "--listen-a"), ["--listen-api"])

@@ -1,4 +1,4 @@
-// Commands on the store itself: status, hashes, compaction, leadership, alarms, leases.
+// Commands on the store itself: status, hashes, compaction, leadership, alarms.
 
 #include "hosts/lifecycle/host_api.h"
 #include "tools/coxctl/store_commands.h"
@@ -11,8 +11,8 @@
 #include <set>
 #include <thread>
 
-#include "base/blocking.h"
 #include "hosts/lifecycle/member_warning.h"
+#include "hosts/lifecycle/retry.h"
 #include "kvstore/errors.h"
 #include "kvstore/proto/rpc.pb.h"
 #include "tools/coxctl/store_client.h"
@@ -32,6 +32,7 @@ base::Status compact(std::int64_t revision, bool physical) {
         TRY(auto response, call<pb::CompactionResponse>("/etcdserverpb.KV/Compact", request));
         return {};
     }());
+    if (as_json()) return print_json(json::object{{"compact_revision", revision}}), base::Status();
     fmt::print("compacted revision {}\n", revision);
     return {};
 }
@@ -60,7 +61,7 @@ void print_status_table(const json::array& rows) {
                            : is_known                          ? "follower"
                                                                : "unknown";
         table.push_back(
-            {string_at(row, "/name"), string_at(row, "/endpoint"), role,
+            {one_line(string_at(row, "/name")), string_at(row, "/endpoint"), role,
              is_known ? json::serialize(row.at("revision")) : "",
              is_known ? fmt::format("{:.1f} MiB", number_at(row, "/db_size") / (1 << 20)) : "",
              string_at(row, "/version"), string_at(row, "/warning") + string_at(row, "/error")});
@@ -112,11 +113,23 @@ base::Status each_member(const std::function<base::Result<json::object>(const Ta
     return {};
 }
 
+// An election is no outage.
+base::Status wait_for_leader() {
+    const auto has_leader = retry_for(std::min(call_timeout(), base::Millis(3000)), [] {
+        const auto s =
+            call<pb::StatusResponse>("/etcdserverpb.Maintenance/Status", pb::StatusRequest());
+        return s && s->leader() != 0;
+    });
+    return has_leader ? base::Status() : base::unavailable("the datastore has no leader");
+}
+
 base::Status print_status() {
     std::set<std::uint64_t> clusters;
-    const auto ask = [&clusters](const Target& one) -> base::Result<json::object> {
+    bool has_leader = false;
+    const auto ask = [&](const Target& one) -> base::Result<json::object> {
         TRY(auto s, call_at<pb::StatusResponse>(one, "/etcdserverpb.Maintenance/Status",
                                                 pb::StatusRequest()));
+        has_leader = has_leader || s.leader() != 0;
         clusters.insert(s.header().cluster_id());
         json::object row{{"id", fmt::format("{:x}", s.header().member_id())},
                          {"leader", s.leader() == s.header().member_id()},
@@ -138,7 +151,7 @@ base::Status print_status() {
         return row;
     };
     TRY_VOID(each_member(ask, print_status_table));
-    if (clusters.size() <= 1) return {};
+    if (clusters.size() <= 1) return has_leader || clusters.empty() ? base::Status() : wait_for_leader();
     return base::Error(base::Code::kFailedPrecondition,
                        "these members belong to different clusters. After coxctl recover or "
                        "restore, run coxctl leave --force on each node of the old cluster");
@@ -188,120 +201,13 @@ base::Status move_leader(const std::string& to) {
         request.set_targetid(id);
         auto moved =
             call_at<pb::MoveLeaderResponse>(one, "/etcdserverpb.Maintenance/MoveLeader", request);
+        if (moved && as_json())
+            return print_json(json::object{{"leader", fmt::format("{:x}", id)}}), base::Status();
         if (moved) return fmt::print("leadership moved to {:x}\n", id), base::Status();
         if (!kvstore::errors::is(moved.error(), kvstore::errors::not_leader()))
             last = moved.error();
     }
     return last;
-}
-
-base::Status lease_grant(std::int64_t ttl) {
-    pb::LeaseGrantRequest request;
-    request.set_ttl(ttl);
-    TRY(auto response, call<pb::LeaseGrantResponse>("/etcdserverpb.Lease/LeaseGrant", request));
-    if (as_json())
-        return print_json(json::object{{"id", fmt::format("{:x}", response.id())},
-                                       {"ttl", response.ttl()}}),
-               base::Status();
-    fmt::print("lease {:x} granted with TTL({}s)\n", response.id(), response.ttl());
-    return {};
-}
-
-base::Status lease_revoke(const std::string& text) {
-    pb::LeaseRevokeRequest request;
-    TRY(const std::int64_t id, lease_id(text));
-    request.set_id(id);
-    TRY_VOID([&]() -> base::Status {
-        TRY(auto response,
-            call<pb::LeaseRevokeResponse>("/etcdserverpb.Lease/LeaseRevoke", request));
-        return {};
-    }());
-    fmt::print("lease {} revoked\n", text);
-    return {};
-}
-
-base::Status lease_show(const std::string& text) {
-    pb::LeaseTimeToLiveRequest request;
-    TRY(const std::int64_t id, lease_id(text));
-    request.set_id(id);
-    request.set_keys(true);
-    TRY(auto response,
-        call<pb::LeaseTimeToLiveResponse>("/etcdserverpb.Lease/LeaseTimeToLive", request));
-    if (response.ttl() < 0) return base::not_found("no such lease: " + text);
-    json::array keys(response.keys().begin(), response.keys().end());
-    if (as_json())
-        return print_json(json::object{{"id", text},
-                                       {"ttl", response.ttl()},
-                                       {"granted_ttl", response.grantedttl()},
-                                       {"keys", std::move(keys)}}),
-               base::Status();
-    fmt::print("lease {}: {} of {} s remaining\n", text, response.ttl(), response.grantedttl());
-    for (const auto& key : response.keys())
-        fmt::print("{}\n", key);
-    return {};
-}
-
-// For who asks, which no other member would answer otherwise.
-bool refused(const base::Error& error) {
-    return error.code == base::Code::kInvalidArgument ||
-           error.code == base::Code::kPermissionDenied ||
-           error.code == base::Code::kUnauthenticated;
-}
-
-// Renews the lease whenever a third of its time is over. A member that goes away is no end: the
-// next one takes the stream.
-base::Task<void> keep_alive_task(base::Loop* loop, Target t, std::int64_t id, bool once) {
-    net::GrpcChannel channel(*loop, t.channel());
-    pb::LeaseKeepAliveRequest request;
-    request.set_id(id);
-    for (;;) {
-        auto stream = co_await channel.open("/etcdserverpb.Lease/LeaseKeepAlive", call_timeout(),
-                                            t.metadata());
-        if (!stream) co_return stream.error();
-        bool learner = false;
-        for (;;) {
-            CO_TRY_VOID((*stream)->write(request.SerializeAsString()));
-            auto message = co_await (*stream)->read();
-            if (!message && refused(message.error())) co_return message.error();
-            learner = !message && is_learners(message.error());
-            if (!message || !*message) break;
-            pb::LeaseKeepAliveResponse response;
-            if (!response.ParseFromString(**message))
-                co_return undecodable_response(t, "/etcdserverpb.Lease/LeaseKeepAlive");
-            if (response.ttl() <= 0)
-                co_return base::not_found(fmt::format("no such lease: {:x}", id));
-            if (as_json())
-                print_json(json::object{{"id", fmt::format("{:x}", id)}, {"ttl", response.ttl()}});
-            else
-                fmt::print("lease {:x} keepalived with TTL({})\n", id, response.ttl());
-            std::fflush(stdout);
-            if (once) co_return base::Status();
-            const base::Millis pause(response.ttl() * 1000 / 3);
-            CO_TRY_VOID(co_await base::sleep_for(pause));
-        }
-        const base::Millis pause(200);
-        CO_TRY_VOID(co_await base::sleep_for(pause));
-        if (learner) channel.rotate();
-    }
-}
-
-base::Status lease_keep_alive(const std::string& text, bool once) {
-    TRY(const Target t, target());
-    TRY(const std::int64_t id, lease_id(text));
-    return base::run_blocking<void>(
-        [&](base::Loop& loop) { return keep_alive_task(&loop, t, id, once); });
-}
-
-base::Status lease_list() {
-    TRY(auto response,
-        call<pb::LeaseLeasesResponse>("/etcdserverpb.Lease/LeaseLeases", pb::LeaseLeasesRequest()));
-    json::array leases;
-    for (const auto& l : response.leases())
-        leases.emplace_back(fmt::format("{:x}", l.id()));
-    if (as_json()) return print_json(json::object{{"leases", std::move(leases)}}), base::Status();
-    for (const auto& l : leases)
-        fmt::print("{}\n", std::string(l.as_string()));
-    return {};
 }
 
 base::Status defragment() {
@@ -372,28 +278,6 @@ void add_admin_commands(CLI::App& app, int* exit_code) {
                   [] { return alarms(false); });
     store_command(*alarm, exit_code, "disarm", "Disarm all active alarms.",
                   [] { return alarms(true); });
-    auto* lease_group = app.add_subcommand("lease", "Manage datastore leases.");
-    lease_group->require_subcommand(1);
-    static std::int64_t ttl = 0;
-    store_command(*lease_group, exit_code, "grant", "Create a lease.",
-                  [] { return lease_grant(ttl); })
-        ->add_option("ttl", ttl, "Time to live, in seconds.")
-        ->required();
-    store_command(*lease_group, exit_code, "revoke", "Revoke a lease and delete its keys.",
-                  [] { return lease_revoke(text); })
-        ->add_option("id", text, "Hexadecimal lease ID.")
-        ->required();
-    store_command(*lease_group, exit_code, "show", "Show a lease's remaining TTL and its keys.",
-                  [] { return lease_show(text); })
-        ->add_option("id", text, "Hexadecimal lease ID.")
-        ->required();
-    static bool once = false;
-    auto* keep_alive = store_command(*lease_group, exit_code, "keep-alive",
-                                     "Renew a lease continuously until interrupted.",
-                                     [] { return lease_keep_alive(text, once); });
-    keep_alive->add_option("id", text, "Hexadecimal lease ID.")->required();
-    keep_alive->add_flag("--once", once, "Renew the lease once and exit.");
-    store_command(*lease_group, exit_code, "list", "List all leases.", lease_list);
 }
 
 }  // namespace tools

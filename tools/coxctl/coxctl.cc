@@ -16,6 +16,7 @@
 #include "tools/coxctl/explain_command.h"
 #include "tools/coxctl/help.h"
 #include "tools/coxctl/host_commands.h"
+#include "tools/coxctl/output.h"
 #include "tools/coxctl/separate_commands.h"
 #include "tools/coxctl/store_commands.h"
 #include "tools/describe.h"
@@ -27,12 +28,14 @@ std::string version_line() {
 }
 
 int main(int argc, char** argv) {
+    tools::protect_terminals();
     CLI::App app{"Administer Coxswain clusters.", "coxctl"};
     app.require_subcommand(1);
     app.set_version_flag("--version", version_line());
     base::set_log_level(base::LogLevel::kError);
     int exit_code = 0;
     tools::add_host_commands(app, &exit_code);
+    tools::add_doctor_command(app, &exit_code);
     tools::add_operation_commands(app, &exit_code);
     tools::add_standby_commands(app, &exit_code);
     tools::add_recovery_commands(app, &exit_code);
@@ -43,6 +46,11 @@ int main(int argc, char** argv) {
     tools::add_balancer_commands(app, &exit_code);
     tools::add_cluster_commands(app, &exit_code);
     tools::add_key_commands(app, &exit_code);
+    tools::add_watch_command(app, &exit_code);
+    tools::add_txn_command(app, &exit_code);
+    tools::add_lease_commands(app, &exit_code);
+    tools::add_lock_command(app, &exit_code);
+    tools::add_auth_commands(app, &exit_code);
     tools::add_member_commands(app, &exit_code);
     tools::add_admin_commands(app, &exit_code);
     tools::add_snapshot_commands(app, &exit_code);
@@ -60,7 +68,6 @@ int main(int argc, char** argv) {
     }
     if (tools::asks_for_description(argc, argv))
         return tools::describe(app, 1, version_line(), argc, argv);
-    const int usage =
-        tools::parse_with_help(app, tools::take_cluster_run_command(argc, argv), argv);
+    const int usage = tools::parse_with_help(app, argc, argv);
     return usage != 0 ? usage : exit_code;
 }

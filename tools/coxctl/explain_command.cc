@@ -136,6 +136,8 @@ void print_explanation(const Answer& answer) {
 }
 
 base::Status explain(Flags flags) {
+    TRY(const std::string local, local_kubeconfig());
+    if (!local.empty()) flags.kubeconfig = local;
     TRY(const api::Kubeconfig kubeconfig, api::read_kubeconfig(flags.kubeconfig));
     if (flags.namespace_name.empty()) flags.namespace_name = kubeconfig.namespace_name;
     TRY(const Answer answer, base::run_blocking<Answer>([&](base::Loop& loop) {
@@ -161,7 +163,9 @@ void add_explain_command(CLI::App& app, int* exit_code) {
         "-n,--namespace", flags.namespace_name,
         "Namespace of the pod. Default: the namespace of the kubeconfig's current context.");
     command->add_option("--kubeconfig", flags.kubeconfig,
-                        "Path of the kubeconfig. Default: $KUBECONFIG, or ~/.kube/config.");
+                        "Path of the kubeconfig. Default: the local cluster's, $KUBECONFIG, or "
+                        "~/.kube/config.");
+    add_cluster_option(command);
     command->add_option(
         "--scheduler-config", flags.configuration,
         "Path of the KubeSchedulerConfiguration that the scheduler uses, if it has one.");

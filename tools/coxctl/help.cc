@@ -4,7 +4,10 @@
 
 #include <CLI/CLI.hpp>
 #include <numeric>
+#include <sstream>
 
+#include "tools/coxctl/cluster_commands.h"
+#include "tools/coxctl/command_line.h"
 #include "tools/describe.h"
 
 namespace tools {
@@ -22,7 +25,8 @@ constexpr TextPair kCommandGroups[] = {
     {"Credentials", "kubeconfig certs secrets revoke"},
     {"Load balancers", "haproxy-config haproxy-sync keepalived-config"},
     {"Datastore",
-     "get list put del watch txn lease member move-leader alarm compact defrag hash import"},
+     "get list put del watch txn lease lock member move-leader alarm compact defrag hash import"},
+    {"Datastore authentication", "auth user role"},
     {"Run by services", ""},
 };
 
@@ -42,7 +46,11 @@ constexpr TextPair kExamples[] = {
      "  coxctl join 10.0.0.11:6443 --token TOKEN --ca-hash HASH --worker-only"},
     {"config", "  coxctl config get >cluster.yaml\n  coxctl config apply cluster.yaml"},
     {"cluster", "  coxctl cluster up --dir /tmp/demo\n  coxctl cluster down --dir /tmp/demo"},
-    {"get", "  coxctl get /registry/namespaces/ --prefix --keys-only"},
+    {"get",
+     "  coxctl get /registry/namespaces/ --prefix --keys-only\n"
+     "  coxctl get /registry/namespaces/default -o yaml"},
+    {"watch", "  coxctl watch app/ --prefix\n  coxctl watch app/config -- systemctl reload app"},
+    {"lock", "  coxctl lock backup -- tar -czf backup.tar.gz data"},
 };
 
 // The words of other tools.
@@ -53,6 +61,8 @@ constexpr TextPair kSynonyms[] = {
     {"coxctl down", "coxctl stop, or coxctl cluster down"},
     {"coxctl simulate", "coxswain simulate"},
     {"coxctl server", "coxswain server"},
+    {"coxctl endpoint", "coxctl status, or coxctl hash"},
+    {"coxctl compaction", "coxctl compact"},
     {"coxctl init --cluster-cidr", "--set \"cluster-cidr: CIDR\""},
     {"coxctl init --pod-network-cidr", "--set \"cluster-cidr: CIDR\""},
     {"coxctl init --service-cidr", "--set \"service-cluster-ip-range: CIDR\""},
@@ -139,26 +149,49 @@ std::string suggestion(const CLI::App& command, const std::string& path, const s
     return out;
 }
 
+// Through stdout and stderr, which protect a terminal from the words that the message repeats.
+int print_error(const CLI::App& app, const CLI::ParseError& error) {
+    std::ostringstream out, errors;
+    const int code = app.exit(error, out, errors);
+    fmt::print("{}", out.str());
+    fmt::print(stderr, "{}", errors.str());
+    return code;
+}
+
+std::vector<std::string> unknown_words(const CLI::App& command) {
+    std::vector<std::string> out = command.remaining();
+    std::erase(out, "--");
+    return out;
+}
+
 int explain_error(const CLI::App& app, const CLI::ParseError& error) {
     const CLI::App* command = &app;
     std::string path = app.get_name();
-    while (command->remaining().empty() && !command->get_subcommands().empty()) {
+    while (unknown_words(*command).empty() && !command->get_subcommands().empty()) {
         command = command->get_subcommands().front();
         path += " " + command->get_name();
     }
     const bool lacks_command = command->get_require_subcommand_min() > 0;
-    if (command->remaining().empty()) {
-        if (!lacks_command || error.get_exit_code() == 0) return app.exit(error);
+    if (error.get_exit_code() == 0) return print_error(app, error);
+    if (unknown_words(*command).empty()) {
+        if (!lacks_command || !app.parsed()) return print_error(app, error);
         fmt::print(stderr, "{}", app.help());
         return error.get_exit_code();
     }
-    std::string word = command->remaining().front();
+    std::string word = unknown_words(*command).front();
     word.resize(std::min(word.size(), word.find('=')));
+    if (word == "--cluster" && !lacks_command && !path.starts_with("coxctl cluster")) {
+        fmt::print(stderr,
+                   "{}: --cluster: this command does not work on a local cluster. coxctl cluster "
+                   "--help lists those that start, stop and copy one.\n",
+                   path);
+        return int(CLI::ExitCodes::ExtrasError);
+    }
     int code = int(CLI::ExitCodes::RequiredError);
     if (lacks_command && !word.starts_with('-'))
         fmt::print(stderr, "{0}: unknown command {1:?}. {0} --help lists them.\n", path, word);
     else
-        code = app.exit(error);
+        code = print_error(app, error);
     if (const std::string meant = suggestion(*command, path, word); !meant.empty())
         fmt::print(stderr, "Did you mean {}?\n", meant);
     return code;
@@ -178,7 +211,11 @@ int parse_with_help(CLI::App& app, int argc, char** argv) {
         words.emplace_back("--help");
     }
     try {
-        app.parse(std::vector(words.rbegin(), words.rend()));
+        words = arrange_command_line(app, words);
+        std::vector<char*> arranged{argv[0]};
+        for (std::string& word : words)
+            arranged.push_back(word.data());
+        app.parse(take_cluster_run_command(int(arranged.size()), arranged.data()), arranged.data());
     } catch (const CLI::ParseError& error) {
         return explain_error(app, error);
     }

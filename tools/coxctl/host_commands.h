@@ -25,6 +25,7 @@ void add_host_admin_commands(CLI::App& app, int* exit_code);
 void add_credential_commands(CLI::App& app, int* exit_code);  // after the previous one
 void add_migrate_commands(CLI::App& app, int* exit_code);
 void add_balancer_commands(CLI::App& app, int* exit_code);
+void add_doctor_command(CLI::App& app, int* exit_code);
 void add_operation_commands(CLI::App& app, int* exit_code);
 void add_snapshot_list_command(CLI::App& snapshot, int* exit_code);
 

@@ -33,18 +33,18 @@ base::Status check_applies(const std::string& parent, const std::string& name,
 
 CLI::App* host_command(CLI::App& parent, int* exit_code, const char* name, const char* help,
                        std::function<base::Status()> run, std::string* directory) {
-    const auto checked = [&parent, name, directory, unchecked = std::move(run)]() -> base::Status {
+    const auto run_on_host = [&parent, name, directory, run = std::move(run)]() -> base::Status {
         TRY_VOID(check_applies(parent.get_name(), name, *directory));
-        return unchecked();
+        const char* local = std::getenv("COXCTL_CLUSTER_DIR");
+        if (local != nullptr && *local != '\0' && !has_flag("--dir") &&
+            parent.get_subcommand(name)->get_option_no_throw("--cluster") == nullptr)
+            say("note: this command acts on this host, and not on the local cluster in "
+                "COXCTL_CLUSTER_DIR");
+        return run();
     };
-    auto* sub = file_command(parent, exit_code, name, help, checked);
-    // CLI11 also applies the variable to the commands that were not chosen, which share
-    // `directory`.
-    const auto set = [sub, directory](const std::string& value) {
-        if (sub->parsed()) *directory = value;
-    };
-    sub->add_option_function<std::string>(
-           "--dir", set, "Directory with this node's configuration, certificates and keys.")
+    auto* sub = file_command(parent, exit_code, name, help, run_on_host);
+    sub->add_option("--dir", *directory,
+                    "Directory with this node's configuration, certificates and keys.")
         ->envname("COXSWAIN_HOST_DIR")
         ->default_str(*directory);
     return sub;

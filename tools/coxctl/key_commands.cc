@@ -1,20 +1,19 @@
-// Commands on keys: get, list, put, del, watch, txn.
-
-#include "tools/coxctl/store_commands.h"
+// Commands on keys: get, list, put and del.
 
 #include <fmt/format.h>
 #include <unistd.h>
 
 #include <CLI/CLI.hpp>
 #include <boost/json.hpp>
-#include <charconv>
 #include <iostream>
-#include <sstream>
 
 #include "base/blocking.h"
-#include "kvstore/mvcc/schema.h"
 #include "kvstore/proto/rpc.pb.h"
+#include "tools/coxctl/key_range.h"
+#include "tools/coxctl/responses.h"
 #include "tools/coxctl/store_client.h"
+#include "tools/coxctl/store_commands.h"
+#include "tools/coxctl/store_connection.h"
 
 namespace tools {
 
@@ -23,320 +22,216 @@ namespace json = boost::json;
 
 namespace {
 
-json::object kv_json(const mvccpb::KeyValue& kv) {
-    return {{"key", kv.key()},
-            {"value", kv.value()},
-            {"create_revision", kv.create_revision()},
-            {"mod_revision", kv.mod_revision()},
-            {"version", kv.version()},
-            {"lease", kv.lease()}};
-}
-
-struct RangeArgs {
-    std::string key;
-    std::string end;
-    bool prefix = false;
+struct KeyFlags {
+    KeyRange range;
+    bool prev_kv = false;
+    // get
     bool serializable = false;
+    std::string consistency = "l";
     bool keys_only = false;
     bool count_only = false;
+    bool values_only = false;
+    bool streams = false;
+    std::string order;
+    std::string sort_by;
     std::int64_t limit = 0;
     std::int64_t revision = 0;
+    std::int64_t min_create = 0, max_create = 0, min_mod = 0, max_mod = 0;
+    // put
+    std::string value;
+    std::string lease;
+    bool ignores_value = false;
+    bool ignores_lease = false;
+} key_flags;
 
-    template <class Request>
-    void fill(Request* r) const {
-        r->set_key(prefix && key.empty() ? std::string(1, '\0') : key);
-        if (prefix)
-            r->set_range_end(kvstore::schema::prefix_end(key));
-        else if (!end.empty())
-            r->set_range_end(end);
-    }
-} range_args;
+template <class KeyValues>
+json::array kvs_json(const KeyValues& kvs) {
+    json::array out;
+    for (const auto& kv : kvs)
+        out.push_back(kv_json(kv));
+    return out;
+}
 
-void print_kvs(const pb::RangeResponse& response) {
-    if (as_json()) {
-        json::array kvs;
-        for (const auto& kv : response.kvs())
-            kvs.push_back(kv_json(kv));
+void print_range(const pb::RangeResponse& response) {
+    if (print_for_write_out(response)) return;
+    if (as_json() && (!as_yaml() || key_flags.count_only || response.kvs().empty()))
         return print_json(json::object{{"revision", response.header().revision()},
                                        {"count", response.count()},
                                        {"more", response.more()},
-                                       {"kvs", std::move(kvs)}});
-    }
-    if (range_args.count_only) return fmt::print("{}\n", response.count());
+                                       {"kvs", kvs_json(response.kvs())}});
+    if (key_flags.count_only) return fmt::print("{}\n", response.count());
+    // etcdctl prints the empty value of a key too.
+    const bool omits_value = key_flags.keys_only && etcdctl_flags().write_out != "simple";
     for (const auto& kv : response.kvs())
-        range_args.keys_only ? fmt::print("{}\n", kv.key())
-                             : fmt::print("{}\n{}\n", kv.key(), kv.value());
+        if (as_yaml())
+            print_kv_yaml(kv, kv_json(kv), "");
+        else
+            fmt::print("{}{}", key_flags.values_only ? "" : key_text(kv.key()),
+                       omits_value ? "" : value_text(kv.value()));
     if (response.more())
         fmt::print(stderr, "coxctl: {} of {} keys shown\n", response.kvs_size(), response.count());
 }
 
-base::Status get() {
+base::Result<pb::RangeRequest> range_request(const KeyFlags& flags) {
+    if (flags.max_create > 0 && flags.min_create > flags.max_create)
+        return base::invalid_argument("--min-create-rev is greater than --max-create-rev");
+    if (flags.max_mod > 0 && flags.min_mod > flags.max_mod)
+        return base::invalid_argument("--min-mod-rev is greater than --max-mod-rev");
     pb::RangeRequest request;
-    range_args.fill(&request);
-    request.set_serializable(range_args.serializable);
-    request.set_keys_only(range_args.keys_only);
-    request.set_count_only(range_args.count_only);
-    request.set_limit(range_args.limit);
-    request.set_revision(range_args.revision);
-    TRY(auto response, call<pb::RangeResponse>("/etcdserverpb.KV/Range", request));
-    print_kvs(response);
-    if (response.count() == 0 && !range_args.key.starts_with('/') && ::isatty(STDERR_FILENO) == 1)
+    flags.range.fill(&request);
+    request.set_serializable(flags.serializable || flags.consistency == "s");
+    request.set_keys_only(flags.keys_only);
+    request.set_count_only(flags.count_only);
+    request.set_limit(flags.limit);
+    request.set_revision(flags.revision);
+    request.set_min_create_revision(flags.min_create);
+    request.set_max_create_revision(flags.max_create);
+    request.set_min_mod_revision(flags.min_mod);
+    request.set_max_mod_revision(flags.max_mod);
+    auto order = pb::RangeRequest::NONE;
+    auto by = pb::RangeRequest::KEY;
+    pb::RangeRequest::SortOrder_Parse(flags.order, &order);
+    pb::RangeRequest::SortTarget_Parse(flags.sort_by == "MODIFY" ? "MOD" : flags.sort_by, &by);
+    request.set_sort_order(order);
+    request.set_sort_target(by);
+    return request;
+}
+
+base::Task<pb::RangeResponse> stream_range(base::Loop* loop, Target store, std::string request) {
+    constexpr const char* kPath = "/etcdserverpb.KV/RangeStream";
+    StoreConnection connection(*loop, store);
+    CO_TRY(const auto stream, co_await connection.open(kPath, request));
+    stream->half_close();
+    base::Timer silence(*loop);
+    pb::RangeResponse whole;
+    for (pb::RangeStreamResponse chunk;; whole.MergeFrom(chunk.range_response())) {
+        silence.after(store.timeout, [stream] { stream->cancel(); });
+        const auto message = co_await stream->read();
+        if (!message) co_return message.error().with_context("--stream");
+        if (!*message) co_return whole;
+        if (!chunk.ParseFromString(**message)) co_return undecodable_response(store, kPath);
+    }
+}
+
+base::Status get_keys() {
+    if (key_flags.values_only && (as_json() || (!etcdctl_flags().write_out.empty() &&
+                                                etcdctl_flags().write_out != "simple")))
+        return base::invalid_argument("--print-value-only needs the default output format");
+    TRY(const pb::RangeRequest request, range_request(key_flags));
+    TRY(const Target store, target());
+    const auto stream = [&](base::Loop& loop) {
+        return stream_range(&loop, store, request.SerializeAsString());
+    };
+    TRY(const auto response,
+        key_flags.streams ? base::run_blocking<pb::RangeResponse>(stream)
+                          : call_at<pb::RangeResponse>(store, "/etcdserverpb.KV/Range", request));
+    print_range(response);
+    if (response.count() == 0 && !key_flags.range.key.starts_with('/') &&
+        ::isatty(STDERR_FILENO) == 1)
         fmt::print(stderr, "no such datastore key; for Kubernetes objects, use kubectl get\n");
     return {};
 }
 
-base::Status del() {
+base::Status delete_keys() {
     pb::DeleteRangeRequest request;
-    range_args.fill(&request);
-    TRY(auto response, call<pb::DeleteRangeResponse>("/etcdserverpb.KV/DeleteRange", request));
-    if (as_json())
-        return print_json(json::object{{"revision", response.header().revision()},
-                                       {"deleted", response.deleted()}}),
-               base::Status();
-    fmt::print("{}\n", response.deleted());
+    key_flags.range.fill(&request);
+    request.set_prev_kv(key_flags.prev_kv);
+    TRY(const auto response,
+        call<pb::DeleteRangeResponse>("/etcdserverpb.KV/DeleteRange", request));
+    json::object out{{"revision", response.header().revision()}, {"deleted", response.deleted()}};
+    if (key_flags.prev_kv) out["prev_kvs"] = kvs_json(response.prev_kvs());
+    std::string text = fmt::format("{}\n", response.deleted());
+    for (const auto& kv : response.prev_kvs())
+        text += kv_text(kv);
+    print_response(response, out, text);
     return {};
 }
 
-base::Status put(const std::string& value, const std::string& lease) {
+base::Status put_key() {
     pb::PutRequest request;
-    std::int64_t id = 0;
-    if (!lease.empty()) {
-        TRY(id, lease_id(lease));
+    if (!key_flags.lease.empty()) {
+        const auto id = lease_id(key_flags.lease);
+        if (!id) return id.error().with_context("--lease");
+        request.set_lease(*id);
     }
-    request.set_key(range_args.key);
-    request.set_lease(id);
-    // "-" is whatever comes on the standard input.
-    request.set_value(value == "-" ? std::string(std::istreambuf_iterator<char>(std::cin), {})
-                                   : value);
-    TRY(auto response, call<pb::PutResponse>("/etcdserverpb.KV/Put", request));
-    if (as_json())
-        print_json(json::object{{"revision", response.header().revision()}});
-    else
-        fmt::print("OK\n");
+    request.set_key(key_flags.range.key);
+    request.set_value(key_flags.value);
+    const bool lacks_value = !has_flag("value") && !key_flags.ignores_value;
+    if (lacks_value && ::isatty(STDIN_FILENO) == 1)
+        fmt::print(stderr, "Type the value, and end it with Ctrl-D.\n");
+    if (lacks_value || key_flags.value == "-")
+        request.set_value(std::string(std::istreambuf_iterator<char>(std::cin), {}));
+    if (lacks_value && request.value().empty())
+        return base::invalid_argument("value is required, as an argument or on standard input");
+    request.set_prev_kv(key_flags.prev_kv);
+    request.set_ignore_value(key_flags.ignores_value);
+    request.set_ignore_lease(key_flags.ignores_lease);
+    TRY(const auto response, call<pb::PutResponse>("/etcdserverpb.KV/Put", request));
+    json::object out{{"revision", response.header().revision()}};
+    if (response.has_prev_kv()) out["prev_kv"] = kv_json(response.prev_kv());
+    print_response(response, out,
+                   "OK\n" + (response.has_prev_kv() ? kv_text(response.prev_kv()) : ""));
     return {};
 }
 
-base::Task<void> watch_task(base::Loop* loop, Target t, std::int64_t start) {
-    net::GrpcChannel channel(*loop, t.channel());
-    for (;;) {
-        auto stream =
-            co_await channel.open("/etcdserverpb.Watch/Watch", call_timeout(), t.metadata());
-        if (!stream) co_return stream.error();
-        pb::WatchRequest request;
-        range_args.fill(request.mutable_create_request());
-        request.mutable_create_request()->set_start_revision(start);
-        CO_TRY_VOID((*stream)->write(request.SerializeAsString()));
-        for (;;) {
-            auto message = co_await (*stream)->read();
-            // A member that went away is no end: another one has the same history.
-            if (!message || !*message) break;
-            pb::WatchResponse response;
-            if (!response.ParseFromString(**message))
-                co_return undecodable_response(t, "/etcdserverpb.Watch/Watch");
-            if (response.compact_revision() > 0)
-                co_return base::Error(
-                    base::Code::kOutOfRange,
-                    fmt::format(
-                        "revision {} has been compacted; the oldest available revision is {}",
-                        start, response.compact_revision()));
-            if (response.canceled())
-                co_return base::unavailable("the watch was cancelled: " + response.cancel_reason());
-            for (const auto& event : response.events()) {
-                const bool is_delete = event.type() == mvccpb::Event::DELETE;
-                if (as_json()) {
-                    json::object out = kv_json(event.kv());
-                    out["type"] = is_delete ? "DELETE" : "PUT";
-                    print_json(out);
-                } else {
-                    fmt::print("{}\n{}\n{}\n", is_delete ? "DELETE" : "PUT", event.kv().key(),
-                               event.kv().value());
-                }
-            }
-            std::fflush(stdout);
-            // The header's revision is the store's, and more events may come before it.
-            if (!response.events().empty())
-                start = response.events().rbegin()->kv().mod_revision() + 1;
-            else if (start == 0)
-                start = response.header().revision() + 1;
-        }
-        CO_TRY_VOID(co_await base::sleep_for(base::Millis(200)));
-    }
-}
-
-base::Status watch() {
-    TRY(const Target t, target());
-    return base::run_blocking<void>(
-        [&](base::Loop& loop) { return watch_task(&loop, t, range_args.revision); });
-}
-
-// `key = value`, `mod(key) > 3`, `version(key) = 0`, `create(key) = 5`, `lease(key) = 0`.
-base::Result<pb::Compare> parse_compare(std::string text) {
-    pb::Compare out;
-    const auto op = text.find_first_of("=<>!");
-    if (op == std::string::npos)
-        return base::invalid_argument("--if \"" + text +
-                                      "\": expected one of the operators = != < >");
-    const bool unequal = text[op] == '!' && op + 1 < text.size() && text[op + 1] == '=';
-    out.set_result(unequal           ? pb::Compare::NOT_EQUAL
-                   : text[op] == '=' ? pb::Compare::EQUAL
-                   : text[op] == '<' ? pb::Compare::LESS
-                                     : pb::Compare::GREATER);
-    auto trim = [](std::string s) {
-        const auto a = s.find_first_not_of(' ');
-        const auto b = s.find_last_not_of(' ');
-        return a == std::string::npos ? std::string() : s.substr(a, b - a + 1);
-    };
-    std::string left = trim(text.substr(0, op));
-    const std::string right = trim(text.substr(op + (unequal ? 2 : 1)));
-    const auto open = left.find('(');
-    if (open == std::string::npos || left.back() != ')') {
-        out.set_target(pb::Compare::VALUE);
-        out.set_key(left);
-        out.set_value(right);
-        return out;
-    }
-    const std::string what = left.substr(0, open);
-    out.set_key(left.substr(open + 1, left.size() - open - 2));
-    std::int64_t number = 0;
-    const auto [end, ec] = std::from_chars(right.data(), right.data() + right.size(), number);
-    if (ec != std::errc() || end != right.data() + right.size())
-        return base::invalid_argument("--if \"" + text + "\": " + right + " is not a number");
-    if (what == "mod") {
-        out.set_target(pb::Compare::MOD);
-        out.set_mod_revision(number);
-    } else if (what == "create") {
-        out.set_target(pb::Compare::CREATE);
-        out.set_create_revision(number);
-    } else if (what == "version") {
-        out.set_target(pb::Compare::VERSION);
-        out.set_version(number);
-    } else if (what == "lease") {
-        out.set_target(pb::Compare::LEASE);
-        out.set_lease(number);
-    } else {
-        return base::invalid_argument("--if \"" + text + "\": " + what +
-                                      " is not one of mod, create, version, lease");
-    }
-    return out;
-}
-
-// `put key value`, `get key`, `del key`.
-base::Result<pb::RequestOp> parse_op(const std::string& text) {
-    std::istringstream words(text);
-    std::string verb, key, value;
-    words >> verb >> key;
-    std::getline(words >> std::ws, value);
-    pb::RequestOp out;
-    if (key.empty()) return base::invalid_argument("operation \"" + text + "\" has no key");
-    if (verb == "put") {
-        out.mutable_request_put()->set_key(key);
-        out.mutable_request_put()->set_value(value);
-    } else if (verb == "get") {
-        out.mutable_request_range()->set_key(key);
-    } else if (verb == "del") {
-        out.mutable_request_delete_range()->set_key(key);
-    } else {
-        return base::invalid_argument("operation \"" + text + "\" must begin with put, get or del");
-    }
-    return out;
-}
-
-base::Status txn(const std::vector<std::string>& ifs, const std::vector<std::string>& thens,
-                 const std::vector<std::string>& elses) {
-    pb::TxnRequest request;
-    for (const auto& text : ifs) {
-        TRY(*request.add_compare(), parse_compare(text));
-    }
-    for (const auto& text : thens) {
-        TRY(*request.add_success(), parse_op(text));
-    }
-    for (const auto& text : elses) {
-        TRY(*request.add_failure(), parse_op(text));
-    }
-    TRY(auto response, call<pb::TxnResponse>("/etcdserverpb.KV/Txn", request));
-    json::array responses;
-    for (const auto& r : response.responses()) {
-        json::object out;
-        if (r.has_response_put()) out["put"] = "OK";
-        if (r.has_response_delete_range()) out["deleted"] = r.response_delete_range().deleted();
-        if (r.has_response_range()) {
-            json::array kvs;
-            for (const auto& kv : r.response_range().kvs())
-                kvs.push_back(kv_json(kv));
-            out["kvs"] = std::move(kvs);
-        }
-        responses.push_back(std::move(out));
-    }
-    if (as_json())
-        return print_json(json::object{{"revision", response.header().revision()},
-                                       {"succeeded", response.succeeded()},
-                                       {"responses", responses}}),
-               base::Status();
-    fmt::print("{}\n", response.succeeded() ? "SUCCESS" : "FAILURE");
-    for (const auto& r : responses)
-        print_json(r);
-    return {};
+void add_get_command(CLI::App& app, int* exit_code) {
+    KeyFlags& flags = key_flags;
+    auto* get = etcdctl_command(app, exit_code, "get", "Print a key or a range of keys.", get_keys);
+    flags.range.add_to(get);
+    get->add_option("--rev", flags.revision, "Read at this revision.");
+    get->add_option("--limit", flags.limit, "Maximum number of keys to return.");
+    get->add_flag("--serializable", flags.serializable,
+                  "Read from the contacted member without a quorum. The result may be stale.");
+    get->add_option("--consistency", flags.consistency,
+                    "l for a linearizable read, or s for the same as --serializable.")
+        ->check(CLI::IsMember({"l", "s"}));
+    get->add_flag("--keys-only", flags.keys_only, "Print keys without their values.");
+    get->add_flag("--count-only", flags.count_only, "Print only the number of keys.");
+    get->add_flag("--print-value-only", flags.values_only, "Print values without their keys.");
+    get->add_option("--order", flags.order, "Order of the results.")
+        ->transform(CLI::IsMember({"ASCEND", "DESCEND"}, CLI::ignore_case));
+    get->add_option("--sort-by", flags.sort_by, "Field by which the results are sorted.")
+        ->transform(
+            CLI::IsMember({"CREATE", "KEY", "MODIFY", "VALUE", "VERSION"}, CLI::ignore_case));
+    get->add_option("--min-create-rev", flags.min_create, "Omit keys created before this revision.");
+    get->add_option("--max-create-rev", flags.max_create, "Omit keys created after this revision.");
+    get->add_option("--min-mod-rev", flags.min_mod, "Omit keys last written before this revision.");
+    get->add_option("--max-mod-rev", flags.max_mod, "Omit keys last written after this revision.");
+    get->add_flag("--stream", flags.streams,
+                  "Use the RangeStream call, which needs less memory on the member.");
 }
 
 }  // namespace
 
 void add_key_commands(CLI::App& app, int* exit_code) {
-    auto with_range = [](CLI::App* sub, bool key_required) {
-        auto* key = sub->add_option("key", range_args.key, "Key, or the first key of a range.");
-        if (key_required) key->required();
-        sub->add_option("range-end", range_args.end, "End of the range (exclusive).");
-        sub->add_flag("--prefix", range_args.prefix,
-                      "Select all keys that have the given key as a prefix.");
-    };
-    auto* get_command =
-        store_command(app, exit_code, "get", "Print a key or a range of keys.", get);
-    with_range(get_command, false);
-    get_command->add_option("--rev", range_args.revision, "Read at this revision.");
-    get_command->add_option("--limit", range_args.limit, "Maximum number of keys to return.");
-    get_command->add_flag(
-        "--serializable", range_args.serializable,
-        "Read from the contacted member without a quorum. The result may be stale.");
-    get_command->add_flag("--keys-only", range_args.keys_only, "Print keys without their values.");
-    get_command->add_flag("--count-only", range_args.count_only, "Print only the number of keys.");
-    auto* list_command =
-        store_command(app, exit_code, "list", "List the keys that have a prefix.", [] {
-            range_args.prefix = true;
-            range_args.keys_only = true;
-            return get();
-        });
-    list_command->add_option("prefix", range_args.key, "Key prefix. Default: all keys.");
-    list_command->add_option("--limit", range_args.limit, "Maximum number of keys to return.");
-    list_command->add_option("--rev", range_args.revision, "Read at this revision.");
+    KeyFlags& flags = key_flags;
+    add_get_command(app, exit_code);
+    auto* list = etcdctl_command(app, exit_code, "list", "List the keys that have a prefix.", [] {
+        key_flags.range.is_prefix = true;
+        key_flags.keys_only = true;
+        return get_keys();
+    });
+    list->add_option("prefix", flags.range.key, "Key prefix. Default: all keys.");
+    list->add_option("--limit", flags.limit, "Maximum number of keys to return.");
+    list->add_option("--rev", flags.revision, "Read at this revision.");
 
-    static std::string value;
-    static std::string lease;
-    auto* put_command =
-        store_command(app, exit_code, "put", "Write a key.", [] { return put(value, lease); });
-    put_command->add_option("key", range_args.key, "Key to write.")->required();
-    put_command->add_option("value", value, "Value to write. Use - to read it from standard input.")
-        ->required();
-    put_command->add_option("--lease", lease, "Hexadecimal ID of the lease to attach the key to.");
-    with_range(store_command(app, exit_code, "del", "Delete a key or a range of keys.", del), true);
-    auto* watch_command = store_command(app, exit_code, "watch",
-                                        "Print changes to keys as they happen. The watch resumes "
-                                        "on another member if its member fails.",
-                                        watch);
-    with_range(watch_command, false);
-    watch_command->add_option("--rev", range_args.revision, "Start at this revision.");
+    auto* put = etcdctl_command(app, exit_code, "put", "Write a key.", put_key);
+    put->add_option("key", flags.range.key, "Key to write.")->required();
+    auto* value = put->add_option(
+        "value", flags.value, "Value to write. Without it, or with -, standard input is the value.");
+    put->add_option("--lease", flags.lease, "Hexadecimal ID of the lease to attach the key to.");
+    put->add_flag("--prev-kv", flags.prev_kv, "Also print the previous keys and values.");
+    put->add_flag("--ignore-value", flags.ignores_value, "Keep the key's current value.")
+        ->excludes(value);
+    put->add_flag("--ignore-lease", flags.ignores_lease, "Keep the key's current lease.");
 
-    static std::vector<std::string> ifs, thens, elses;
-    auto* txn_command = store_command(app, exit_code, "txn",
-                                      "Run a transaction: evaluate the comparisons, then apply one "
-                                      "of two lists of operations atomically.",
-                                      [] { return txn(ifs, thens, elses); });
-    txn_command->add_option("--if", ifs,
-                            "Comparison, such as \"key = value\", \"mod(key) > 3\" or "
-                            "\"version(key) = 0\". All comparisons must hold.");
-    txn_command->add_option("--then", thens,
-                            "Operation to apply if all comparisons hold: \"put key value\", \"get "
-                            "key\" or \"del key\".");
-    txn_command->add_option("--else", elses,
-                            "Operation to apply if any comparison fails, in the format of --then.");
+    auto* del =
+        etcdctl_command(app, exit_code, "del", "Delete a key or a range of keys.", delete_keys);
+    flags.range.add_to(del)->required();
+    del->add_flag("--prev-kv", flags.prev_kv, "Also print the previous keys and values.");
+    del->add_flag("--range")
+        ->description("Fail unless range-end is given. A range is deleted without a delay.")
+        ->needs("range-end");
 }
 
 }  // namespace tools

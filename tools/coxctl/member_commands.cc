@@ -36,7 +36,7 @@ base::Status print_members(const Response& response) {
     if (as_json()) return print_json(json::object{{"members", std::move(members)}}), base::Status();
     fmt::print("{:<18} {:<10} {:<28} {:<28} {}\n", "ID", "NAME", "PEER", "CLIENT", "LEARNER");
     for (const auto& m : response.members())
-        fmt::print("{:<18x} {:<10} {:<28} {:<28} {}\n", m.id(), m.name(),
+        fmt::print("{:<18x} {:<10} {:<28} {:<28} {}\n", m.id(), one_line(m.name()),
                    m.peerurls_size() > 0 ? m.peerurls(0) : "",
                    m.clienturls_size() > 0 ? m.clienturls(0) : "", m.islearner() ? "yes" : "no");
     return {};

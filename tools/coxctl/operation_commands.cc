@@ -1,13 +1,10 @@
-// `coxctl doctor`, `config`, `rollout`, `upgrade`, `addons` and `vip`.
+// `coxctl config`, `rollout`, `upgrade`, `addons` and `vip`.
 
 #include <CLI/CLI.hpp>
-#include <boost/json.hpp>
 
 #include "base/duration.h"
-#include "base/file.h"
 #include "hosts/lifecycle/addons.h"
 #include "hosts/lifecycle/backup/restore_in_place.h"
-#include "hosts/lifecycle/doctor/doctor.h"
 #include "hosts/lifecycle/kubernetes_upgrade.h"
 #include "hosts/lifecycle/revocation.h"
 #include "hosts/lifecycle/secrets.h"
@@ -24,56 +21,11 @@ namespace {
 
 struct OperationFlags {
     std::string directory = kHostDirectory;
-    DoctorOptions doctor;
-    std::string bundle;
     std::string vip_files;
     RolloutOptions rollout;
     UpgradeOptions upgrade;
     AddonOptions addons;
 };
-
-// Without them, every member would seem unreachable.
-base::Status check_own_certificates(const hosts::HostFiles& files) {
-    for (const std::string& file : {files.authority(), files.master()})
-        if (!net::parse_certificate(base::read_file(file).value_or("")))
-            return base::data_loss(file +
-                                   " has no readable certificate; coxctl certs renew replaces it");
-    return {};
-}
-
-base::Status run_doctor(const OperationFlags& given, int* exit_code) {
-    const auto host = MasterHost::open(given.directory);
-    const base::Status usable = host ? check_own_certificates(host->files()) : host.error();
-    Facts facts =
-        usable ? gather_facts(*host, given.doctor) : Facts{.host_error = usable.error().message};
-    if (has_worker(given.directory)) {
-        facts.is_only_worker = !host && host.error().code == base::Code::kNotFound;
-        for (const std::string& line : worker_problems())
-            if (!facts.kubelets || !facts.kubelets->problems.contains(line))
-                facts.worker_problems.push_back(line);
-    }
-    const auto [findings, unfinished] = diagnose(facts);
-    const auto errors = std::ranges::count(findings, true, &Finding::is_error);
-    if (!as_json() && !unfinished.empty())
-        fmt::print("Not checked within --timeout: {}.\n", fmt::join(unfinished, "; "));
-    if (as_json())
-        print_json(findings_json(facts));
-    else if (findings.empty() && facts.is_only_worker)
-        fmt::print("This worker is healthy. A control-plane node can check the whole cluster.\n");
-    else if (findings.empty())
-        fmt::print("{}\n", unfinished.empty() ? "The cluster is healthy."
-                                              : "The other checks found no fault.");
-    else
-        fmt::print("{}Errors: {}. Warnings: {}.\n", findings_text(findings), errors,
-                   std::ssize(findings) - errors);
-    if (!unfinished.empty()) *exit_code = 3;
-    if (!findings.empty()) *exit_code = errors > 0 ? 1 : 2;
-    if (given.bundle.empty() || !host) return {};
-    if (const auto done = write_support_bundle(*host, facts, given.bundle); !done)
-        return done.error().with_context("--bundle");
-    say("wrote {}", given.bundle);
-    return {};
-}
 
 std::function<base::Status()> on_host(const OperationFlags& given,
                                       const std::function<base::Status(const MasterHost&)>& run) {
@@ -242,16 +194,6 @@ CLI::Option* add_timeout_option(CLI::App* command, base::Millis* value, const ch
 
 void add_operation_commands(CLI::App& app, int* exit_code) {
     static OperationFlags given;
-    auto* doctor = host_command(
-        app, exit_code, "doctor",
-        "Check the whole cluster, and print each fault with its cure. The exit code is 1 for "
-        "errors, 2 if there are only warnings, and 3 if a check did not finish.",
-        [exit_code] { return run_doctor(given, exit_code); }, &given.directory);
-    given.doctor.allows_for_latency = true;
-    add_timeout_option(doctor, &given.doctor.timeout, "Time for all checks together.")
-        ->each([](const std::string&) { given.doctor.allows_for_latency = false; });
-    doctor->add_option("--bundle", given.bundle,
-                       "Also write a support archive (.tar.gz) without secrets to this path.");
     add_config_commands(app, exit_code, given);
     add_upgrade_command(app, exit_code, given);
     add_addon_commands(app, exit_code, given);

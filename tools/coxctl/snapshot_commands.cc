@@ -43,6 +43,7 @@ base::Status save(std::string path, S3Options s3) {
     } else {
         TRY_VOID(save_snapshot(store, path));
     }
+    if (as_json()) return print_json(json::object{{"file", path}}), base::Status();
     fmt::print("saved {}\n", path);
     return {};
 }

@@ -43,11 +43,13 @@ base::Status status() {
                            "the cluster was recovered or restored, and this standby still "
                            "replicates the old one. Do not promote it: run coxctl leave --force "
                            "here, then the command that coxctl token create --standby prints");
+    const base::Status outcome =
+        lag.ahead ? base::Status() : base::unavailable("the cluster is unreachable");
     if (as_json()) {
         json::object out{{"revision", lag.revision}, {"cluster_answers", lag.ahead.has_value()}};
         if (lag.ahead) out["revisions_behind"] = *lag.ahead;
         if (lag.delay) out["milliseconds_behind"] = lag.delay->count();
-        return print_json(out), base::Status();
+        return print_json(out), outcome;
     }
     if (!lag.ahead)
         fmt::print("no control-plane node responds; this standby has all data up to revision {}\n",
@@ -58,7 +60,7 @@ base::Status status() {
     else
         fmt::print("{} revisions behind, {:.1f} s; at revision {}\n", *lag.ahead,
                    static_cast<double>(lag.delay->count()) / 1000, lag.revision);
-    return {};
+    return outcome;
 }
 
 }  // namespace

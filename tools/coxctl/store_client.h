@@ -1,6 +1,6 @@
 #pragma once
-// What the store's commands share: where the store is, one blocking call of it, and how answers are
-// printed. Main thread; the flags are the process's.
+// What coxctl's commands share: their common flags, the datastore or local cluster that those
+// select, and one blocking call of it. Main thread; the flags are the process's.
 
 #include <boost/json/object.hpp>
 #include <functional>
@@ -9,15 +9,21 @@
 
 #include "base/result.h"
 #include "kvstore/admin/store_call.h"
+#include "tools/coxctl/output.h"
 
 namespace CLI {
 class App;
+class Option;
 }
 
 namespace tools {
 
-// Of the command line: --cluster or --endpoints, and --user, who is signed in at the first call.
-// InvalidArgument when neither of the first two was given.
+class Cluster;
+
+// The datastore of the running command, with its user logged in. The first of these selects it:
+// --cluster, --endpoints, --host-dir, COXCTL_CLUSTER_DIR, COXCTL_ENDPOINTS, this host's control
+// plane, ETCDCTL_ENDPOINTS, and for an etcdctl_command() a listener on 127.0.0.1:2379.
+// InvalidArgument if there is none.
 base::Result<Target> target();
 // For what each member is asked alone: the same, or where only this host's master is known, with
 // all members that it knows.
@@ -26,9 +32,34 @@ base::Result<Target> every_member();
 // terminal.
 base::Result<Target> make_target(const std::vector<std::string>& endpoints,
                                  const net::TlsFiles& tls, const std::string& user);
+// True for -o json, and for -o yaml, with which print_json() prints YAML.
 bool as_json();
+bool as_yaml();
 const std::string& host_directory();
 base::Millis call_timeout();
+
+// Whether the running command has this flag on its command line, and not only from a variable.
+bool has_flag(const std::string& name);
+
+// Adds --cluster and its variable.
+CLI::Option* add_cluster_option(CLI::App* command);
+// The directory that those name. Empty if neither does, or if a flag selects another target.
+std::string local_cluster_directory();
+// Opens it. Errors name the flag or the variable.
+base::Result<Cluster> open_local_cluster();
+// The path of its kubeconfig, or "" if no local cluster is named.
+base::Result<std::string> local_kubeconfig();
+
+// The flags of an etcdctl_command(). Zero and "" mean that the flag was not given.
+struct EtcdctlFlags {
+    std::string write_out;
+    bool is_hex = false;
+    bool is_debug = false;
+    base::Millis dial_timeout{0};
+    base::Millis keepalive_time{0};
+    base::Millis keepalive_timeout{0};
+};
+const EtcdctlFlags& etcdctl_flags();
 
 template <class Response, class Request>
 base::Result<Response> call(const char* path, const Request& request) {
@@ -36,13 +67,17 @@ base::Result<Response> call(const char* path, const Request& request) {
     return call_at<Response>(t, path, request);
 }
 
-void print_json(const boost::json::value& value);
 // Leases go by their id in hexadecimal, as etcdctl shows them.
 base::Result<std::int64_t> lease_id(const std::string& text);
+// Prompts on the terminal, without echo. InvalidArgument with `hint` if there is none.
+base::Result<std::string> read_password(const std::string& prompt, const std::string& hint);
 
 // A command with the flags that all have; `run` is called while the line is parsed.
 CLI::App* store_command(CLI::App& parent, int* exit_code, const char* name, const char* help,
                         std::function<base::Status()> run);
+// The same with etcdctl's global flags, for a command that prints through responses.h.
+CLI::App* etcdctl_command(CLI::App& parent, int* exit_code, const char* name, const char* help,
+                          std::function<base::Status()> run);
 // The same for one that asks no store: its only flag is --output.
 CLI::App* file_command(CLI::App& parent, int* exit_code, const char* name, const char* help,
                        std::function<base::Status()> run);

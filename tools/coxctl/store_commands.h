@@ -8,11 +8,17 @@ class App;
 
 namespace tools {
 
-// get, list, put, del, watch, txn
+// get, list, put, del
 void add_key_commands(CLI::App& app, int* exit_code);
+void add_watch_command(CLI::App& app, int* exit_code);
+void add_txn_command(CLI::App& app, int* exit_code);
+void add_lease_commands(CLI::App& app, int* exit_code);
+void add_lock_command(CLI::App& app, int* exit_code);
+// auth, user, role
+void add_auth_commands(CLI::App& app, int* exit_code);
 // member list, add, update, remove, promote
 void add_member_commands(CLI::App& app, int* exit_code);
-// compact, defrag, alarm, status, hash, move-leader, lease
+// compact, defrag, alarm, status, hash, move-leader
 void add_admin_commands(CLI::App& app, int* exit_code);
 // snapshot save, status, restore
 void add_snapshot_commands(CLI::App& app, int* exit_code);

@@ -13,12 +13,14 @@ namespace tools {
 
 void add_top_command(CLI::App& app, int* exit_code) {
     static top::Options options;
-    static std::string cluster, host = kHostDirectory, sort = "load";
-    const auto run = [] {
-        const std::string admin = (cluster.empty() ? host : cluster) + "/admin.kubeconfig";
-        const bool is_node =
-            std::getenv("KUBECONFIG") == nullptr && ::access(admin.c_str(), R_OK) == 0;
-        if (options.kubeconfig.empty() && (is_node || !cluster.empty())) options.kubeconfig = admin;
+    static std::string host = kHostDirectory, sort = "load";
+    const auto run = []() -> base::Status {
+        const std::string admin = host + "/admin.kubeconfig";
+        TRY(const std::string local, local_kubeconfig());
+        if (!local.empty()) options.kubeconfig = local;
+        const bool is_node = has_flag("--host-dir") || (std::getenv("KUBECONFIG") == nullptr &&
+                                                        ::access(admin.c_str(), R_OK) == 0);
+        if (options.kubeconfig.empty() && is_node) options.kubeconfig = admin;
         for (const auto& choice : top::kSortChoices)
             if (sort == choice.name) options.view.sort = choice.key;
         options.as_json = as_json();
@@ -27,13 +29,10 @@ void add_top_command(CLI::App& app, int* exit_code) {
     auto* command =
         file_command(app, exit_code, "top",
                      "Show the API servers, and the users and resources that load them.", run);
-    auto* kubeconfig = command->add_option(
-        "--kubeconfig", options.kubeconfig,
-        "Path of the kubeconfig. Default: $KUBECONFIG, the one in --host-dir, or ~/.kube/config.");
-    command
-        ->add_option("--cluster", cluster,
-                     "Use the kubeconfig of the local cluster in this directory.")
-        ->excludes(kubeconfig);
+    command->add_option("--kubeconfig", options.kubeconfig,
+                        "Path of the kubeconfig. Default: the local cluster's, $KUBECONFIG, the "
+                        "one in --host-dir, or ~/.kube/config.");
+    add_cluster_option(command);
     command->add_option("--host-dir", host, "Configuration directory of this control-plane node.")
         ->envname("COXSWAIN_HOST_DIR")
         ->capture_default_str();

@@ -1,0 +1,328 @@
+#!/usr/bin/env python3
+"""coxctl with what people type for etcdctl, its command line, and what it prints of any bytes."""
+
+import base64
+import contextlib
+import json
+import os
+import re
+import select
+import shlex
+import signal
+import socket
+import subprocess
+from collections.abc import Iterator
+
+from harness import COXCTL, SOURCE, Failure, Skip, contains, equal, eventually, free_port, main, run
+from stores import Etcd, Store, root
+from terminals import on_terminal
+
+store = Store("store", "--bcrypt-cost", "4")
+twin = Store("twin", "--bcrypt-cost", "4")
+
+
+def coxctl(*args: str, **how):
+    return run(COXCTL, "--endpoints", store.client, *args, **how)
+
+
+def raw(*args: str | bytes, stdin: bytes = b"") -> bytes:
+    command = [COXCTL, "--endpoints", store.client, *args]
+    return subprocess.run(command, input=stdin, capture_output=True, check=True, timeout=60).stdout
+
+
+def rejected(result: tuple[int, str], *words: str) -> None:
+    equal(result[0] != 0, True, result[1])
+    for word in words:
+        contains(result[1], word)
+
+
+@contextlib.contextmanager
+def running(*args: str, at: str = "") -> Iterator[subprocess.Popen]:
+    pipe = subprocess.PIPE
+    command = [COXCTL, "--endpoints", at or store.client, *args]
+    with subprocess.Popen(command, stdin=pipe, stdout=pipe, stderr=pipe, bufsize=0) as process:
+        try:
+            yield process
+        finally:
+            process.kill()
+
+
+def lines(process: subprocess.Popen, count: int) -> list[str]:
+    out = []
+    while len(out) < count and select.select([process.stdout], [], [], 60)[0]:
+        out.append(process.stdout.readline().decode().removesuffix("\n"))
+    return out
+
+
+def revision() -> int:
+    return json.loads(coxctl("get", "x", "-o", "json"))["revision"]
+
+
+def comparable(text: str, leases: dict[str, str]) -> str:
+    for name, value in leases.items():
+        text = re.sub(f"0*{value}|{int(value, 16)}", name, text)
+    text = re.sub(r'"(cluster_id|member_id|raft_term)":\d+,?|"(ClusterID|MemberID|RaftTerm)" : \d+\n', "", text)
+    return re.sub(r'remaining\(\d+s\)|"ttl":\d+', "", text)
+
+
+def etcdctls_script_prints_the_same() -> None:
+    """Each client has a datastore of its own. Error messages differ."""
+    for server in (store, twin):
+        server.start()
+    for server in (store, twin):
+        server.ready()
+    # etcdctl ignores surplus arguments.
+    stricter = ("put a b c", "get a c d")
+    clients = {COXCTL: (store, {}), "etcdctl": (twin, {})}
+    differences, count = [], 0
+    for line in (SOURCE / "test/data/etcdctl.txt").read_text().splitlines():
+        found = re.fullmatch(r"(~ )?(?:(\w+)= )?((?:get|put|del|lease|user|role|auth)\b.*?)(?: <<(.*))?", line)
+        if not found or line in stricter:
+            continue
+        is_loose, lease, command, stdin = found.groups()
+        results = []
+        for program, (server, leases) in clients.items():
+            words = [leases.get(word[1:], word) if word.startswith("$") else word for word in shlex.split(command)]
+            words = ["--endpoints", server.client, *([] if "-w" in words else ["-w", "simple"]), *words]
+            done = subprocess.run([program, *words], input=(stdin or "").encode(), capture_output=True, timeout=60)
+            text = done.stdout.decode(errors="replace")
+            if lease:
+                leases[lease] = f"{json.loads(text)['ID']:x}" if "json" in words else text.split()[1].lstrip("0")
+            results.append((done.returncode == 0, "" if is_loose or done.returncode else comparable(text, leases)))
+        count += 1
+        if results[0] != results[1]:
+            differences.append(f"{line}\n  coxctl:  {results[0]}\n  etcdctl: {results[1]}")
+    if differences:
+        raise Failure("\n".join(differences))
+    equal(count > 140, True, count)
+    twin.stop()
+
+
+def later_flags_of_etcdctl() -> None:
+    first = revision() + 1
+    for key in ("n/1", "n/2", "n/3"):
+        coxctl("put", key, "v")
+    keys = ("get", "n/", "--prefix", "--keys-only")
+    equal(coxctl(*keys, f"--min-mod-rev={first + 1}", f"--max-create-rev={first + 1}"), "n/2\n")
+    equal(coxctl(*keys, f"--min-create-rev={first + 1}", f"--max-mod-rev={first + 1}"), "n/2\n")
+    rejected(coxctl(*keys, "--min-mod-rev=3", "--max-mod-rev=2", check=False), "--min-mod-rev")
+    equal(coxctl(*keys, "--stream", "-o", "json"), coxctl(*keys, "-o", "json"))
+    equal(coxctl(*keys, "--order=descend", "--limit=1", "--command-timeout=20s", "--dial-timeout=20s"), "n/3\n")
+    contains(coxctl("get", "n/", "--prefix", "--count-only", "-w=fields"), '"Count" : 3\n')
+    contains(coxctl("get", "n/1", "--debug", errors=True), f"http://{store.client}")
+    rejected(coxctl("get", "n/1", "--command-timeout", "soon", check=False), "--command-timeout")
+    equal(coxctl("del", "n/1", "n/3", "--range"), "2\n")
+    contains(coxctl("auth", "status"), "Authentication Status: false\n")
+    dead = f"127.0.0.1:{free_port()}"
+    rejected(run(COXCTL, "get", "x", "--endpoints", dead, "--dial-timeout=100ms", check=False), "--dial-timeout")
+    for command in (["lease", "keep-alive", "1"], ["lock", "x"], ["watch", "x"], ["status"]):
+        rejected(run(COXCTL, *command, "--endpoints", dead, "--timeout-ms", "200", check=False), dead)
+
+
+def flags_stand_anywhere() -> None:
+    at, other = store.client, store.client.replace("127.0.0.1", "localhost")
+    coxctl("put", "user:1", "one")
+    coxctl("put", "0", "zero")
+    for line in (
+        f"get --endpoints {at} user:1",
+        f"--endpoints={at} --prefix get user:1",
+        f"get user:1 --endpoints {at} {other}",
+        f"get --endpoints {at} {other} user:1",
+        f"get --endpoints {at} {other} -- user:1",
+        f"--endpoints {at} --endpoints {other} get user:1",
+    ):
+        equal(run(COXCTL, *line.split()), "user:1\none\n", line)
+    equal(len(json.loads(run(COXCTL, "status", "--endpoints", at, other, "-ojson"))["members"]), 2)
+    equal(run(COXCTL, "list", "--endpoints", at, other), coxctl("list"))
+    # The second endpoint is not the end of a range.
+    equal(run(COXCTL, "del", "0", "--endpoints", at, f"localhost:{free_port()}"), "1\n")
+    equal(run(COXCTL, "put", "--endpoints", at, other, "a:1", "b:2"), "OK\n")
+    equal(run(COXCTL, "put", "--endpoints", at, "svc/127.0.0.1:80", "up"), "OK\n")
+    equal(run(COXCTL, "get", "--endpoints", at, "svc/127.0.0.1:80", "--print-value-only"), "up\n")
+    contains(coxctl("txn", "--then", "put t1 [a,b]", "put t2 2", "--if", "a:1 = b:2"), "SUCCESS")
+    equal(coxctl("get", "t1", "t3", "--print-value-only"), "[a,b]\n2\n")
+    contains(run(COXCTL, "-o", "json", "member", "--endpoints", at, "list"), '"name":"store"')
+    for value in ("++", "status", "-5", "-----BEGIN", "- item"):
+        coxctl("put", "text", value)
+        equal(coxctl("get", "text"), f"text\n{value}\n")
+    rejected(coxctl("gte", "x", check=False), "Did you mean get?")
+    rejected(coxctl("lease", "grnat", "5", check=False), "Did you mean grant?")
+    rejected(coxctl("get", "x", "--limit", check=False), "--limit")
+    rejected(coxctl("get", "x", "--prefxi", check=False), "Did you mean --prefix?")
+    rejected(coxctl("watch", "a", "b", "echo", check=False), "echo")
+
+
+def variables_select_the_datastore() -> None:
+    def get(*flags: str, **variables: str) -> tuple[int, str]:
+        return run(COXCTL, "get", "user:1", *flags, env=variables, check=False)
+
+    found, dead = (0, "user:1\none\n"), f"127.0.0.1:{free_port()}"
+    equal(get(COXCTL_ENDPOINTS=store.client, ETCDCTL_ENDPOINTS=dead), found)
+    equal(get("--endpoints", store.client, COXCTL_ENDPOINTS=dead, COXCTL_CLUSTER_DIR=root), found)
+    equal(get("--endpoints", store.client, ETCDCTL_CACERT="/missing", ETCDCTL_USER="nobody"), found)
+    equal(get("--endpoints", "http://" + store.client, COXCTL_CACERT="/missing"), found)
+    rejected(get(COXCTL_ENDPOINTS="nonsense"), "COXCTL_ENDPOINTS")
+    rejected(get(COXCTL_CLUSTER_DIR=root), "COXCTL_CLUSTER_DIR")
+    rejected(get("--cluster", "", COXCTL_ENDPOINTS=store.client), "--cluster")
+    rejected(get("--host-dir", root, COXCTL_ENDPOINTS=store.client), "no datastore specified")
+    rejected(get(COXSWAIN_HOST_DIR=root, ETCDCTL_ENDPOINTS=store.client), "no datastore specified")
+    if os.path.exists("/etc/coxswain"):
+        raise Skip("this host is a control-plane node")
+    equal(get(ETCDCTL_ENDPOINTS=store.client), found)
+    with socket.socket() as probe:
+        try:
+            probe.bind(("127.0.0.1", 2379))
+        except OSError as error:
+            raise Skip("the default port is in use") from error
+    rejected(get(), "--cluster", "--endpoints")
+    default = Store("default")
+    default.client = "127.0.0.1:2379"
+    default.start().ready()
+    equal(run(COXCTL, "put", "a", "b"), "OK\n")
+    default.stop()
+
+
+def bytes_survive_pipes_and_json() -> None:
+    key, value = b"bytes/\xff\x1b[2J\n", bytes(range(256)) + "\x9b é".encode()
+    lease = coxctl("lease", "grant", "600").split()[1]
+    raw("put", key, "--lease", lease, stdin=value)
+    start = str(revision())
+    equal(raw("get", key), key + b"\n" + value + b"\n")
+
+    def check(fields: dict) -> None:
+        equal([base64.b64decode(fields[name + "_base64"]) for name in ("key", "value")], [key, value])
+        equal({"key", "value"} & set(fields), set())
+
+    check(json.loads(raw("get", key, "-o", "json").decode())["kvs"][0])
+    check(json.loads(raw("put", key, "--ignore-value", "--ignore-lease", "--prev-kv", "-ojson").decode())["prev_kv"])
+    with running("watch", "bytes/", "--prefix", "--rev", start, "-o", "json") as watch:
+        check(json.loads(lines(watch, 1)[0]))
+    equal(
+        json.loads(raw("lease", "show", lease, "-o", "json").decode())["keys_base64"], [base64.b64encode(key).decode()]
+    )
+    coxctl("put", "bytes/text", "\x1b\x7f\x9b é")
+    coxctl("role", "add", "r\x1b[2J\x9b")
+    coxctl("user", "add", "u\x1b]0;x\x07", "--no-password")
+    for command in (
+        ["get", "bytes/", "--prefix"],
+        ["get", "bytes/", "--prefix", "-o", "yaml"],
+        ["get", "bytes/", "--prefix", "-w", "protobuf"],
+        ["get", "bytes/", "--prefix", "-w", "fields"],
+        ["lease", "timetolive", lease, "--keys"],
+        ["txn", "--then", "get bytes/text"],
+        ["role", "list"],
+        ["user", "list"],
+        ["member", "remove", "\x1b[2J"],
+        ["get", "a", "b", "\x1b[2J"],
+    ):
+        shown = on_terminal(COXCTL, "--endpoints", store.client, *command)
+        equal(re.findall(r"[\x00-\x08\x0b-\x1f\x7f-\x9f]", shown), [], command)
+        contains(shown, "\\")
+    contains(on_terminal(COXCTL, "--endpoints", store.client, "list", "bytes/"), "bytes/\\xff\\x1b[2J\\x0a\n")
+    shown = on_terminal(COXCTL, "--endpoints", store.client, "get", "bytes/text", "-o", "json")
+    equal((json.loads(shown)["kvs"][0]["value"], "\x9b" in shown), ("\x1b\x7f\x9b é", False))
+    for command in (
+        ["lease", "revoke", lease],
+        ["compact", "2"],
+        ["snapshot", "save", f"{root}/saved.db"],
+        ["move-leader", "store"],
+        ["role", "list"],
+    ):
+        equal(type(json.loads(coxctl(*command, "-o", "json"))), dict, command)
+    text = ("keepalived-config", "--address", "127.0.0.9/8")
+    equal(json.loads(run(COXCTL, *text, "-o", "json")), {"output": run(COXCTL, *text)})
+
+
+def watches() -> None:
+    start = str(revision() + 1)
+    coxctl("put", "w/1", "one")
+    coxctl("put", "w/1", "two")
+    with running("watch", "w/", "--prefix", "--rev", start, "--prev-kv", "--keepalive-time=10s") as watch:
+        equal(lines(watch, 8), ["PUT", "w/1", "one", "PUT", "w/1", "one", "w/1", "two"])
+    with running("watch", "w/1", "--rev", start, "-w", "json") as watch:
+        equal(json.loads(lines(watch, 1)[0])["Events"][0]["kv"]["value"], "b25l")
+    script = 'echo "$ETCD_WATCH_EVENT_TYPE $ETCD_WATCH_KEY $ETCD_WATCH_VALUE $0"; exit 3'
+    result = coxctl("watch", "w/1", "--rev", start, "--", "sh", "-c", script, "[a,b]", check=False)
+    rejected(result, '"PUT" "w/1" "one" [a,b]\n', "status 3")
+    rejected(coxctl("watch", "w/1", "--rev", "1", check=False), "revision 1 has been compacted")
+    with running("watch", "-i") as watch:
+        watch.stdin.write(f"nonsense\nwatch --rev {start} 'w/1'\n".encode())
+        equal(lines(watch, 6), ["PUT", "w/1", "one", "PUT", "w/1", "two"])
+        watch.stdin.write(b"progress\n")
+        equal(lines(watch, 1), [f"progress notify: {revision()}"])
+
+
+def locks() -> None:
+    def queue() -> list[str]:
+        return coxctl("list", "mutex/").split()
+
+    equal(coxctl("lock", "mutex", "echo", "held"), "held\n")
+    code, text = coxctl("lock", "mutex", "--", "sh", "-c", 'echo "$ETCD_LOCK_KEY $ETCD_LOCK_REV"; exit 7', check=False)
+    equal((code, bool(re.fullmatch(r"mutex/[0-9a-f]+ \d+\n", text)), queue()), (7, True, []), text)
+    # It excludes etcdctl, and a waiter that leaves does not let the next one in.
+    with running("lock", "mutex") as holder:
+        equal(lines(holder, 1), queue())
+        with running("lock", "mutex", "echo", "never") as leaver:
+            eventually("a waiter", lambda: len(queue()) == 2)
+            with running("lock", "mutex", "echo", "third") as third:
+                eventually("two waiters", lambda: len(queue()) == 3)
+                command = ["etcdctl", "--endpoints", store.client, "lock", "mutex", "echo", "last"]
+                with subprocess.Popen(command, stdout=subprocess.PIPE, text=True) as last:
+                    eventually("etcdctl waits", lambda: len(queue()) == 4)
+                    leaver.send_signal(signal.SIGINT)
+                    equal((leaver.wait(60), len(queue()), third.poll(), last.poll()), (1, 3, None, None))
+                    holder.terminate()
+                    equal((holder.wait(60), lines(third, 1), last.stdout.read()), (0, ["third"], "last\n"))
+    with running("lock", "mutex", "--ttl", "6", "--", "sh", "-c", "echo $ETCD_LOCK_KEY; exec sleep 600") as holder:
+        coxctl("lease", "revoke", lines(holder, 1)[0].split("/")[1])
+        equal(holder.wait(60), 1)
+        contains(holder.stderr.read().decode(), "the lock was lost")
+
+
+def long_commands_log_in_again() -> None:
+    """A restart invalidates tokens."""
+    prompts = on_terminal(COXCTL, "--endpoints", store.client, "user", "add", "root", typed=["secret", "secret"])
+    equal(("User root created" in prompts, "secret" in prompts), (True, False), prompts)
+    rejected(coxctl("user", "passwd", "root", stdin="", check=False), "--interactive=false")
+    coxctl("auth", "enable")
+    login = ("--user", "root", "--password", "secret", "--timeout-ms", "60000")
+    lease = coxctl("lease", "grant", "9", env={"COXCTL_USER": "root", "COXCTL_PASSWORD": "secret"}).split()[1]
+    start = json.loads(coxctl("put", "live", "1", "-o", "json", *login))["revision"]
+    with (
+        running("watch", "live", f"--rev={start}", *login) as watch,
+        running("lease", "keep-alive", lease, *login) as keeper,
+    ):
+        equal(lines(watch, 3), ["PUT", "live", "1"])
+        contains(lines(keeper, 1)[0], "keepalived")
+        store.stop()
+        store.start()
+        coxctl("put", "live", "2", "--user", "root:secret", "--timeout-ms", "60000", env={"COXCTL_PASSWORD": "wrong"})
+        equal(lines(watch, 3), ["PUT", "live", "2"])
+        contains(lines(keeper, 1)[0], "keepalived")
+    token = json.loads(
+        run("curl", "-s", f"http://{store.client}/v3/auth/authenticate", "-d", '{"name":"root","password":"secret"}')
+    )["token"]
+    equal(coxctl("auth", "disable", "--auth-jwt-token", token), "Authentication Disabled\n")
+
+
+def etcd_is_a_server_too() -> None:
+    etcd = Etcd("etcd").start()
+    etcd.ready()
+    lease = run(COXCTL, "--endpoints", etcd.client, "lease", "grant", "60").split()[1]
+    contains(run(COXCTL, "--endpoints", etcd.client, "lease", "keep-alive", "--once", lease), "keepalived")
+    equal(run(COXCTL, "--endpoints", etcd.client, "lock", "mutex", "echo", "held"), "held\n")
+
+
+main(
+    [
+        etcdctls_script_prints_the_same,
+        later_flags_of_etcdctl,
+        flags_stand_anywhere,
+        variables_select_the_datastore,
+        bytes_survive_pipes_and_json,
+        watches,
+        locks,
+        long_commands_log_in_again,
+        etcd_is_a_server_too,
+    ]
+)

@@ -1,0 +1,184 @@
+#!/usr/bin/env python3
+"""coxctl on a local cluster: its flag and variable, Kubernetes objects as YAML, and doctor with its cures."""
+
+import base64
+import json
+import os
+import pathlib
+import re
+import signal
+import subprocess
+import tarfile
+
+from harness import COXCTL, KUBECTL, Cluster, contains, equal, eventually, kubectl_env, main, run
+from terminals import on_terminal
+
+cluster = Cluster("--hollow-nodes", "1")
+directory = pathlib.Path(cluster.dir)
+
+
+def findings(of: Cluster, timeout: str = "60s") -> list[dict]:
+    _, text = of.coxctl("doctor", "-o", "json", "--timeout", timeout, check=False)
+    return json.loads(text)["findings"]
+
+
+def cure(of: Cluster, check: str, timeout: str = "60s") -> None:
+    """Runs the command in the cure of that check's finding."""
+    found = eventually(check, lambda: [f for f in findings(of, timeout) if f["check"] == check], seconds=120)
+    command = re.search(r"[Rr]un (.*?)\.(?: |$)", found[0]["cure"]).group(1)
+    tools = os.pathsep.join([os.path.dirname(COXCTL), os.path.dirname(KUBECTL), os.environ["PATH"]])
+    run("sh", "-c", command, env={**kubectl_env(os.devnull), "PATH": tools}, timeout=120)
+
+
+def recovers(of: Cluster) -> None:
+    eventually("the cluster is healthy", lambda: of.coxctl("doctor", "--timeout", "60s"), seconds=90, pause=1)
+
+
+def pid_of(name: str) -> int:
+    return int((directory / name / "pid").read_text().split()[0])
+
+
+def one_flag_and_one_variable_name_it() -> None:
+    cluster.kubectl("run", "web", "--image", "nginx")
+    variables = {"COXCTL_CLUSTER_DIR": cluster.dir, "KUBECONFIG": "/missing", "COXCTL_ENDPOINTS": "nonsense"}
+    for command, word in (
+        (["status"], "leader=true"),
+        (["list", "/registry/pods/"], "default/web"),
+        (["top", "-o", "json"], "controllerManager"),
+        (["explain-scheduling", "web"], "hollow-node-0"),
+    ):
+        contains(run(COXCTL, *command, env=variables), word)
+        contains(run(COXCTL, "--cluster", cluster.dir, *command, env={"COXCTL_CLUSTER_DIR": "/missing"}), word)
+    contains(run(COXCTL, "doctor", "--timeout", "60s", env=variables), "The cluster is healthy.")
+    host = {"COXSWAIN_HOST_DIR": cluster.root + "/no-host"}
+    for command in (["stop", "--cluster", cluster.dir], ["--cluster", cluster.dir, "token", "create"]):
+        code, text = run(COXCTL, *command, env=host, check=False)
+        equal(code != 0, True)
+        contains(text, "does not work on a local cluster")
+    contains(run(COXCTL, "certs", "status", env={**variables, **host}, check=False)[1], "acts on this host")
+
+
+def certificates_have_flags_and_variables() -> None:
+    status = cluster.status()
+    url = status["members"][0]["client"]
+    files = {"CACERT": status["ca"], "CERT": status["cert"], "KEY": status["key"]}
+    identity = ("--cert", status["cert"], "--key", status["key"])
+    for prefix in ("COXCTL_", "ETCDCTL_"):
+        equal(run(COXCTL, "put", "a", "b", "--endpoints", url, env={prefix + k: v for k, v in files.items()}), "OK\n")
+    address = url.removeprefix("https://")
+    equal(run(COXCTL, "--endpoints", address, "--insecure-skip-tls-verify", *identity, "get", "a"), "a\nb\n")
+    unverified = ("--endpoints", address, "--insecure-transport=false", *identity, "--timeout-ms", "1000")
+    contains(run(COXCTL, *unverified, "get", "a", check=False)[1], "certificate")
+
+
+def objects_are_yaml() -> None:
+    key = "/registry/pods/default/web"
+    shown = on_terminal(COXCTL, "get", key, "--cluster", cluster.dir)
+    contains(shown, f"{key}\napiVersion: v1\nkind: Pod\nmetadata:\n")
+    contains(shown, "- image: nginx\n")
+    documents = cluster.coxctl("get", "/registry/namespaces/", "--prefix", "-o", "yaml")
+    contains(documents, "# /registry/namespaces/default at revision ")
+    names = cluster.kubectl("create", "--dry-run=client", "-o", "name", "-f", "-", stdin=documents)
+    equal(names, cluster.kubectl("get", "namespaces", "-o", "name"))
+    # Every kind that a cluster stores can be decoded.
+    equal(re.findall(r"^key: .*", cluster.coxctl("get", "/registry/", "--prefix", "-o", "yaml"), re.M), [])
+    stored = json.loads(cluster.coxctl("get", key, "-o", "json"))["kvs"][0]
+    equal(base64.b64decode(stored["value_base64"])[:4], b"k8s\0")
+    cluster.coxctl("put", "/custom", '{"apiVersion":"example.com/v1","kind":"Widget","metadata":{"name":"w"}}')
+    contains(cluster.coxctl("get", "/custom", "-o", "yaml"), "kind: Widget\nmetadata:\n  name: w\n")
+    cluster.coxctl("put", "/secret", "k8s:enc:aescbc:v1:key1:\x01\x1b")
+    contains(on_terminal(COXCTL, "get", "/secret", "--cluster", cluster.dir), "provider aescbc with the key key1")
+    contains(cluster.coxctl("get", "/secret", "-o", "yaml"), "encrypted:\n  key: key1\n  provider: aescbc\n")
+    cluster.coxctl("put", "/corrupt", "-", stdin="k8s\0\x0a\x7f")
+    contains(on_terminal(COXCTL, "get", "/corrupt", "--cluster", cluster.dir), "k8s\\x00")
+
+
+def a_lock_outlives_its_member() -> None:
+    lock = (COXCTL, "lock", "mutex", "--ttl", "60", "--cluster", cluster.dir, "--timeout-ms", "60000")
+    with subprocess.Popen(lock, stdout=subprocess.PIPE, text=True) as holder:
+        try:
+            key = holder.stdout.readline()
+            with subprocess.Popen([*lock, "echo", "next"], stdout=subprocess.PIPE, text=True) as waiter:
+                try:
+                    eventually("it waits", lambda: cluster.coxctl("list", "mutex/").count("\n") == 2)
+                    cluster.cluster("kill-member", "m1")
+                    contains(eventually("a leader", lambda: cluster.coxctl("list", "mutex/")), key)
+                    equal((holder.poll(), waiter.poll()), (None, None))
+                finally:
+                    holder.terminate()
+                equal((holder.wait(), waiter.stdout.read()), (0, "next\n"))
+        finally:
+            holder.kill()
+    cure(cluster, "member")
+
+
+def doctor_cures_members_and_the_quorum() -> None:
+    facts = cluster.status()
+    m1 = (
+        "--endpoints",
+        facts["members"][0]["client"],
+        "--cacert",
+        facts["ca"],
+        "--cert",
+        facts["cert"],
+        "--key",
+        facts["key"],
+    )
+    cluster.cluster("kill-member", "m3")
+    os.kill(pid_of("m2"), signal.SIGSTOP)
+    found = {(f["check"], f["subject"]) for f in findings(cluster, "10s")}
+    equal(found, {("member", "m2"), ("member", "m3"), ("quorum", "")})
+    eventually("m1 has no leader", lambda: run(COXCTL, "status", *m1, check=False)[0] == 1)
+    cure(cluster, "quorum", "10s")
+    recovers(cluster)
+
+
+def doctor_cures_what_the_api_shows() -> None:
+    os.kill(pid_of("hollow-nodes"), signal.SIGKILL)
+    cure(cluster, "process")
+    cluster.coxctl("put", "/coxswain/quarantine/scheduler/scheduling Pod default/gone", "")
+    cure(cluster, "quarantine")
+    cluster.kubectl("cordon", "hollow-node-0")
+    cure(cluster, "nodes")
+    recovers(cluster)
+    cluster.coxctl("doctor", "--timeout", "60s", "--bundle", cluster.root + "/support.tar.gz")
+    with tarfile.open(cluster.root + "/support.tar.gz") as archive:
+        equal([os.path.basename(name) for name in archive.getnames()], ["findings.json", "m1.log", "m2.log", "m3.log"])
+    cluster.close()
+
+
+def doctor_cures_a_single_member() -> None:
+    single = Cluster("--members", "1", "--insecure", "--set", "quota-backend-bytes: 3000000")
+    while single.coxctl("put", "filler", stdin="x" * 500_000, check=False)[0] == 0:
+        pass
+    config = pathlib.Path(single.dir, "m1/config.yaml")
+    config.write_text(config.read_text().replace("3000000", "300000000"))
+    cure(single, "alarm", "5s")
+    recovers(single)
+    single.cluster("down")
+    equal(single.coxctl("doctor", check=False)[0], 1)
+    cure(single, "quorum")
+    os.remove(single.kubeconfig)
+    try:
+        cure(single, "endpoint")
+        contains(run(COXCTL, "doctor", "--timeout", "60s", "--dir", single.dir + "-copy"), "healthy")
+    finally:
+        run(COXCTL, "cluster", "down", "--dir", single.dir + "-copy", check=False)
+    single.cluster("down")
+    os.rename(single.dir, single.dir + "-moved")
+    single.dir += "-moved"
+    cure(single, "host")
+    recovers(single)
+
+
+main(
+    [
+        one_flag_and_one_variable_name_it,
+        certificates_have_flags_and_variables,
+        objects_are_yaml,
+        a_lock_outlives_its_member,
+        doctor_cures_members_and_the_quorum,
+        doctor_cures_what_the_api_shows,
+        doctor_cures_a_single_member,
+    ]
+)

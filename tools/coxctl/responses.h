@@ -1,0 +1,32 @@
+#pragma once
+// Prints the responses of the commands that etcdctl has too, in the format that -o or -w selects.
+// Main thread.
+
+#include <boost/json/object.hpp>
+#include <string>
+
+#include "kvstore/proto/kv.pb.h"
+
+namespace tools {
+
+// Prints the response and returns true if -w is json, fields or protobuf.
+bool print_for_write_out(const google::protobuf::Message& response);
+
+// Prints whichever of the three the flags select.
+void print_response(const google::protobuf::Message& response, const boost::json::object& json,
+                    const std::string& text);
+
+boost::json::object kv_json(const mvccpb::KeyValue& kv);
+
+// Each is one entry of the text format, with its line feed, and obeys --hex. On a terminal, a
+// Kubernetes object is YAML, and an encrypted one is described.
+std::string key_text(const std::string& key);
+std::string value_text(const std::string& value);
+std::string kv_text(const mvccpb::KeyValue& kv);
+
+// Prints one YAML document: the Kubernetes object in `kv`, or else `fields`, which describe `kv`.
+// `event` is "", or the word that precedes the key in the object's comment.
+void print_kv_yaml(const mvccpb::KeyValue& kv, boost::json::object fields,
+                   const std::string& event);
+
+}  // namespace tools
