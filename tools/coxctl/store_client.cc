@@ -177,12 +177,7 @@ base::Result<Target> etcdctl_target() {
 base::Result<Target> find_target() {
     if (!local_cluster_directory().empty()) {
         TRY(const Cluster cluster, open_local_cluster());
-        Target out;
-        for (const auto& m : cluster.members()) {
-            TRY(out.endpoints.emplace_back(), net::Endpoint::parse(cluster.member_url(m, "client")));
-        }
-        out.tls = cluster.admin_tls();
-        return out;
+        return target_of(cluster);
     }
     if (has_flag("--endpoints")) return endpoints_target(common.endpoints, "--endpoints");
     if (!common.endpoints.empty() && !has_flag("--host-dir"))
@@ -245,6 +240,18 @@ CLI::App* command(CLI::App& parent, int* exit_code, const char* name, const char
 }
 
 }  // namespace
+
+bool has_named_target() {
+    return !common.cluster.empty() || !common.endpoints.empty() || has_flag("--host-dir");
+}
+
+base::Result<Target> target_of(const Cluster& cluster) {
+    Target out{.tls = cluster.admin_tls(), .timeout = call_timeout()};
+    for (const auto& m : cluster.members()) {
+        TRY(out.endpoints.emplace_back(), net::Endpoint::parse(cluster.member_url(m, "client")));
+    }
+    return out;
+}
 
 base::Result<Target> make_target(const std::vector<std::string>& endpoints,
                                  const net::TlsFiles& tls, const std::string& user) {

@@ -25,6 +25,10 @@ class Cluster;
 // plane, ETCDCTL_ENDPOINTS, and for an etcdctl_command() a listener on 127.0.0.1:2379.
 // InvalidArgument if there is none.
 base::Result<Target> target();
+// Whether one of the first five of those is given.
+bool has_named_target();
+// All members of a local cluster, with its administrator's certificate.
+base::Result<Target> target_of(const Cluster& cluster);
 // For what each member is asked alone: the same, or where only this host's master is known, with
 // all members that it knows.
 base::Result<Target> every_member();

@@ -141,15 +141,6 @@ class Datastore {
     Results results_;
 };
 
-base::Result<Target> target_of(const Cluster& cluster) {
-    Target out{.tls = cluster.admin_tls(), .timeout = call_timeout()};
-    for (const ClusterMember& member : cluster.members()) {
-        TRY(net::Endpoint endpoint, net::Endpoint::parse(cluster.member_url(member, "client")));
-        out.endpoints.push_back(std::move(endpoint));
-    }
-    return out;
-}
-
 base::Result<Datastore> connect_versus(const Flags& flags) {
     if (flags.versus.size() == 1 && std::filesystem::is_directory(flags.versus[0])) {
         TRY(const Cluster cluster, Cluster::open(flags.versus[0]));
@@ -192,7 +183,7 @@ void print_results(const std::vector<Datastore>& datastores) {
 #endif
 }
 
-base::Status run_bench(Flags flags, bool has_target) {
+base::Status run_bench(Flags flags) {
     TRY(flags.options.duration, base::parse_duration("--duration", flags.duration));
     std::vector<Datastore> datastores;
     if (!flags.versus.empty()) {
@@ -201,7 +192,7 @@ base::Status run_bench(Flags flags, bool has_target) {
         datastores.push_back(std::move(*versus));
     }
     std::optional<TemporaryCluster> temporary;
-    if (!has_target) {
+    if (!has_named_target()) {
         // A comparison is fair only if both or neither have TLS.
         TRY(temporary,
             start_temporary_cluster(datastores.empty() || datastores[0].results().has_tls));
@@ -235,7 +226,6 @@ void add_load_flags(CLI::App* command, Flags& flags) {
         ->add_option("--clients", flags.clients,
                      "Numbers of concurrent requests. Each workload is measured with each number.")
         ->delimiter(',')
-        ->allow_extra_args(false)
         ->check(positive)
         ->default_str("1,500");
     auto* duration =
@@ -273,8 +263,7 @@ void add_versus_flags(CLI::App* command, Flags& flags) {
                        ->add_option("--versus", flags.versus,
                                     "Also measure a second datastore: its endpoints, or the "
                                     "directory of a local cluster.")
-                       ->delimiter(',')
-                       ->allow_extra_args(false);
+                       ->delimiter(',');
     const auto add = [&](const char* name, std::string& value, std::string_view like) {
         command->add_option(name, value, fmt::format("As {}, for the endpoints of --versus.", like))
             ->needs(versus);
@@ -294,11 +283,7 @@ void tools::add_bench_command(CLI::App& app, int* exit_code) {
         app, exit_code, "bench",
         "Measure the rates and latencies of puts, gets and watches. Without --cluster or "
         "--endpoints, it starts a temporary cluster. It works with any etcd v3 server.",
-        [flags, &app] {
-            const CLI::App* self = app.get_subcommand("bench");
-            return bench::run_bench(*flags,
-                                    self->count("--cluster") + self->count("--endpoints") > 0);
-        });
+        [flags] { return bench::run_bench(*flags); });
     bench::add_load_flags(command, *flags);
     bench::add_versus_flags(command, *flags);
 }
