@@ -26,6 +26,7 @@ from harness import (
     run,
     scratch,
 )
+from terminals import on_terminal
 
 root = pathlib.Path(scratch())
 host = root / "a b;c"
@@ -165,10 +166,11 @@ def doctor_does_not_take_a_paused_node_for_another_cluster():
 
 
 def force_alone_does_not_delete_the_only_copy():
-    rejected("add --delete-cluster", "leave", "--force")
+    leave = COXCTL, "leave", "--force", "--dir", str(host)
+    contains(on_terminal(*leave), "add --delete-cluster")
     coxctl("stop")
-    rejected("add --delete-cluster", "leave", "--force")
-    rejected("add --delete-cluster", "leave", "--force", "--dry-run")
+    contains(on_terminal(*leave), "add --delete-cluster")
+    equal("add --delete-cluster" in on_terminal(*leave, "--delete-cluster", "--dry-run"), False)
     coxctl("start")
     contains(admin("get", "namespaces"), "team")
 
@@ -180,7 +182,7 @@ def a_restore_never_reuses_revisions():
     key = (host / "cluster.key").read_text().strip()
     coxctl("recover", "--force", "--masters", 1)
     seen = max(next_revision() for _ in range(5))
-    coxctl("leave", "--force", "--delete-cluster")
+    contains(coxctl("leave", "--force", errors=True), "warning: this is the cluster's only control-plane node")
     shutil.rmtree(host)
     coxctl("restore", root / "snapshot.db", "--cluster-key", key, *WHERE)
     equal(next_revision() > seen, True)

@@ -315,6 +315,10 @@ base::Status join() {
 
 // --- leave
 
+bool is_interactive() {
+    return ::isatty(STDIN_FILENO) == 1 && ::isatty(STDERR_FILENO) == 1;
+}
+
 base::Status check_cluster_may_be_deleted() {
     if (flags.yes) return {};
     return base::Error(base::Code::kFailedPrecondition,
@@ -359,7 +363,11 @@ base::Status leave() {
     if (is_only_worker()) return on_worker("remove", leave_worker);
     TRY(const MasterHost host, flags.force ? MasterHost::open_for_removal(flags.host.directory)
                                            : MasterHost::open(flags.host.directory));
-    if (flags.force && is_only_voter(host)) TRY_VOID(check_cluster_may_be_deleted());
+    if (flags.force && !flags.yes && is_only_voter(host)) {
+        // Scripts rely on --force alone, as before a restore.
+        if (is_interactive()) return check_cluster_may_be_deleted();
+        say("warning: this is the cluster's only control-plane node, so this deletes the cluster");
+    }
     base::Result<std::unique_ptr<ClusterLock>> lock = nullptr;
     if (!flags.force) {
         TRY_VOID(leave_store(host, true));
@@ -471,8 +479,7 @@ base::Status check_stop(const MasterHost& host, std::string_view when) {
     const std::string hazard = stop_hazard(members, host.name());
     if (hazard.empty()) return {};
     const bool loses_data = std::ranges::any_of(members, &MemberState::lacks_files);
-    const bool is_interactive = ::isatty(STDIN_FILENO) == 1 && ::isatty(STDERR_FILENO) == 1;
-    TRY_VOID(refuse_hazards({hazard}, flags.rollout.force || !(is_interactive || loses_data)));
+    TRY_VOID(refuse_hazards({hazard}, flags.rollout.force || !(is_interactive() || loses_data)));
     say("warning: {}", hazard);
     return {};
 }
@@ -612,8 +619,8 @@ void add_host_commands(CLI::App& app, int* exit_code) {
                    "Also delete the data of this worker's local PersistentVolumes.");
     last->add_flag("--force", flags.force,
                    "Do not contact the cluster. If it still exists, it keeps this node as a member "
-                   "until coxctl member remove. The only control-plane node also needs "
-                   "--delete-cluster.");
+                   "until coxctl member remove. On a terminal, the only control-plane node also "
+                   "needs --delete-cluster.");
 }
 
 }  // namespace tools
