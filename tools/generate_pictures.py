@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Writes the README's pictures: docs/top.svg from `coxctl top`, and docs/simulation.png from `coxswain simulate`.
+"""Writes the manual's pictures: docs/top.svg from `coxctl top`, and docs/simulation.png from `coxswain simulate`.
 
 Usage: tools/generate_pictures.py [DIRECTORY], where DIRECTORY holds coxswain and coxctl (default: build/bin).
 It needs chromium. The figures of `coxctl top` differ in every run, so docs/top.svg is replaced only if its headings

@@ -40,7 +40,9 @@ def the_counts_are_those_of_the_servers():
     measured = rows("--operations", "300", "--clients", "1,20", "--watchers", "5")
     expected = [(w, c, n) for w, n in (("put", 300), ("get", 300), ("watch", 1500)) for c in (1, 20)]
     equal([(row["workload"], row["clients"], row["count"]) for row in measured], expected)
-    equal([after - before for before, after in zip(puts, handled("Put"))], [400] * 3, "each member's share")
+    equal(
+        [after - before for before, after in zip(puts, handled("Put"), strict=True)], [400] * 3, "each member's share"
+    )
     equal(sum(handled("Range")) - sum(gets), 600 + 6 * 12, "the gets, and one to open each connection of each row")
     for row in measured:
         latencies = list(row["latency_ms"].values())

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""The manual is true: the examples of docs/install.md run, and docs/reference/ is current."""
+"""The manual is true: the examples of docs/install.md and docs/simulate.md run, and docs/reference/ is current."""
 
 import difflib
 import os
@@ -19,6 +19,7 @@ from harness import (
     kubectl_env,
     main,
     run,
+    scratch,
 )
 
 sys.path += [str(SOURCE / "tools"), str(SOURCE / "test/chaos")]
@@ -68,6 +69,14 @@ def the_reference_is_current():
             )
 
 
+def the_simulation_example_runs():
+    command = re.search(r"^coxswain simulate check examples/.*", (SOURCE / "docs/simulate.md").read_text(), re.M)[0]
+    work = pathlib.Path(scratch())
+    (work / "examples").symlink_to(SOURCE / "examples")
+    run("bash", "-c", f"{BUILD}/tools/{command} || test $? = 1", cwd=work, env=env)
+    contains((work / "report.html").read_text(), "evictedPods")
+
+
 def new_host(number):
     """A host with its own /etc and /var/lib, so that the default paths can be used."""
     host = hosts.Host(f"cp{number}", 10 + number, disk_mb=512)
@@ -112,6 +121,7 @@ def the_metrics_reference_matches_a_running_server():
 main(
     [
         the_reference_is_current,
+        the_simulation_example_runs,
         the_install_examples_run,
         the_metrics_reference_matches_a_running_server,
     ]

@@ -6,14 +6,14 @@ import os
 import pathlib
 import re
 
-from harness import BUILD, COXCTL, KUBECTL, SOURCE, Failure, contains, equal, main, require, run, scratch
+from harness import BUILD, COXCTL, KUBECTL, SOURCE, Failure, equal, main, require, run, scratch
 
 require(KUBECTL, "haproxy")
 BLOCKS = re.findall(r"^```(\w*)\n(.*?)^```$", (SOURCE / "README.md").read_text(), re.S | re.M)
 # The commands of the sh blocks, which build or install, and the test that runs each.
 RUN_ELSEWHERE = {
-    "tools/dev up": "",
-    "tools/dev test": "",
+    "tools/dev up": ".ci/run",
+    "tools/dev test": ".ci/run",
     "tools/dev package": "test/integration/package_test.py",
     "tools/dev node": "test/conformance/nodes/tutorial.py",
     "apt install ./coxswain*.deb": "test/conformance/nodes/tutorial.py",
@@ -51,7 +51,6 @@ def the_examples_print_what_is_shown():
     for link, target in {
         "build/bin": BUILD / "tools",
         ".cache/kubectl": pathlib.Path(KUBECTL).parent,
-        "examples": SOURCE / "examples",
     }.items():
         (clone / link).parent.mkdir(parents=True, exist_ok=True)
         (clone / link).symlink_to(target)
@@ -66,8 +65,6 @@ def the_examples_print_what_is_shown():
         output = run("bash", "-ec", exports + script, cwd=clone, env={"HOME": scratch()}, errors=True, timeout=200)
         if missing := set(map(shape, shown)) - set(map(shape, output.splitlines())):
             raise Failure(f"{command} does not print {missing}:\n{output}")
-        if "simulate" in command:
-            contains((clone / "build/report.html").read_text(), "evictedPods")
     equal((clone / "build/demo").exists(), False, "the last example removes the cluster")
 
 
