@@ -155,6 +155,12 @@ def doctor_cures_a_single_member() -> None:
     config.write_text(config.read_text().replace("3000000", "300000000"))
     cure(single, "alarm", "5s")
     recovers(single)
+    member = single.status()["members"][0]["pid"]
+    for children in pathlib.Path(f"/proc/{member}/task").glob("*/children"):  # its controllers and its scheduler
+        for child in children.read_text().split():
+            os.kill(int(child), signal.SIGSTOP)
+    cure(single, "scheduler", "3s")
+    recovers(single)
     single.cluster("down")
     equal(single.coxctl("doctor", check=False)[0], 1)
     cure(single, "quorum")

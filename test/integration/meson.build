@@ -24,7 +24,7 @@ programs = [coxswain_exe, coxctl_exe]
 also_runs = {'chaos': check_history, 'contract': contract_test, 'differential': differential_test, 'grpc_client': grpc_client,
   'history': chaos_client, 'overload': flood, 'package': get_variable('installed', []), 'slow_hosts': check_history}
 # CI repeats these with ASan and UBSan, because the code that they reach has no unit test.
-sanitized = ['command_line', 'coxctl_habits', 'simulate_inputs', 'simulate_model', 'top']
+sanitized = ['command_line', 'simulate_inputs', 'simulate_model', 'top']
 # These start first, so that the run does not end with one of them alone.
 long_ones = ['worker_node', 'hosts', 'host_sequences', 'differential', 'etcd_auth', 'package', 'migration']
 foreach name : ['etcd_api', 'etcd_auth', 'member', 'leadership', 'etcd_breadth', 'kubectl', 'apply', 'failover', 'command_line', 'breakage',

@@ -301,11 +301,11 @@ base::Status write_local_support_bundle(const std::string& directory, const Diag
                                         const std::string& path) {
     constexpr std::size_t kLogBytes = std::size_t{1} << 20;
     TRY(const Cluster cluster, Cluster::open_even_if_moved(directory));
-    std::map<std::string, std::string> files{
-        {"findings.json", boost::json::serialize(diagnosis_json(diagnosis))}};
+    SupportFiles files{{"findings.json", boost::json::serialize(diagnosis_json(diagnosis))}};
     for (const ClusterMember& m : cluster.members()) {
         const std::string log = base::read_file(cluster.daemon(m.name).log()).value_or("");
-        files[m.name + ".log"] = log.substr(log.size() - std::min(log.size(), kLogBytes));
+        files.emplace_back(m.name + ".log",
+                           log.substr(log.size() - std::min(log.size(), kLogBytes)));
     }
     return write_support_archive(files, path);
 }

@@ -105,14 +105,13 @@ base::Status write_support_bundle(const MasterHost& host, const Facts& facts,
                                   const std::string& path) {
     const auto log = host.recent_log();
     if (!log) say("the bundle lacks this node's log: {}", log.error().message);
-    std::map<std::string, std::string> files{
-        {"findings.json", json::serialize(findings_json(facts))}, {"facts.json", json_of(facts)}};
-    if (log) files["log"] = *log;
+    SupportFiles files{{"findings.json", json::serialize(findings_json(facts))},
+                       {"facts.json", json_of(facts)}};
+    if (log) files.emplace_back("log", *log);
     return write_support_archive(files, path);
 }
 
-base::Status write_support_archive(const std::map<std::string, std::string>& files,
-                                   const std::string& path) {
+base::Status write_support_archive(const SupportFiles& files, const std::string& path) {
     std::string archive;
     for (const auto& [name, content] : files)
         archive += tar_entry(name, name.ends_with("log") ? without_url_paths(content) : content);
