@@ -31,7 +31,7 @@ base::Result<pb::Compare> parse_compare(std::string text) {
                    : text[op] == '=' ? pb::Compare::EQUAL
                    : text[op] == '<' ? pb::Compare::LESS
                                      : pb::Compare::GREATER);
-    auto trim = [](std::string s) {
+    auto trim = [](const std::string& s) {
         const auto a = s.find_first_not_of(' ');
         const auto b = s.find_last_not_of(' ');
         return a == std::string::npos ? std::string() : s.substr(a, b - a + 1);
