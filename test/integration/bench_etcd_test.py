@@ -44,6 +44,26 @@ def keys_that_cannot_be_removed_have_a_cure():
     equal(keys(store), [])
 
 
+def a_timed_row_stays_below_the_quota():
+    small = stores.Store("small", "--quota-backend-bytes", "8000000").start()
+    small.ready()
+    large = "--endpoints", small.client, "--value-bytes", "100000", "--clients", "5,5,5", "--duration", "10m"
+    equal(run(COXCTL, "bench", "put", *large, errors=True).count("ended early"), 3)
+    small.etcdctl("put", "still", "writable")
+
+
+def a_full_datastore_has_a_cure():
+    old = stores.Etcd("old", "--quota-backend-bytes", "4000000").start()
+    old.ready()
+    at = "--endpoints", old.client
+    code, output = run(COXCTL, "bench", "put", *at, "--value-bytes", "100000", "--duration", "10m", check=False)
+    equal((code, re.findall(r"coxctl (\w+(?: disarm)?)", output)), (1, ["compact", "status", "defrag", "alarm disarm"]))
+    revision = re.search(r"revision=(\d+)", run(COXCTL, "status", *at, check=False)[1])[1]
+    for command in f"compact {revision}", "defrag", "alarm disarm":
+        run(COXCTL, *command.split(), *at)
+    old.etcdctl("put", "writable", "again")
+
+
 def a_user_needs_only_the_prefix():
     for command in (
         "user add root:secret",
@@ -62,5 +82,11 @@ def a_user_needs_only_the_prefix():
 
 
 main(
-    [two_clusters_are_compared_only_with_versus, keys_that_cannot_be_removed_have_a_cure, a_user_needs_only_the_prefix]
+    [
+        two_clusters_are_compared_only_with_versus,
+        keys_that_cannot_be_removed_have_a_cure,
+        a_timed_row_stays_below_the_quota,
+        a_full_datastore_has_a_cure,
+        a_user_needs_only_the_prefix,
+    ]
 )

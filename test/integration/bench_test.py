@@ -91,6 +91,16 @@ def a_terminal_shows_progress_and_may_go_away():
     equal(keys(), [])
 
 
+def a_put_without_a_response_is_reported():
+    follower = next(member for member in cluster.status()["members"][1:] if not member["leader"])
+    bench = start("put", "--cluster", cluster.dir, stderr=subprocess.PIPE, text=True)
+    os.kill(follower["pid"], signal.SIGSTOP)
+    errors = bench.communicate(timeout=100)[1]
+    os.kill(follower["pid"], signal.SIGCONT)
+    eventually("the member is back", cluster.healthy)
+    cluster.coxctl(*re.search(r"remove them with coxctl (del --prefix \S+/)", errors)[1].split())
+
+
 def a_rejected_request_is_no_result():
     code, output = cluster.coxctl("bench", "put", "--value-bytes", "10000000", "--clients", "1", check=False)
     equal((code, "RATE" in output), (1, False), output)
@@ -117,5 +127,6 @@ main(
         a_terminal_shows_progress_and_may_go_away,
         a_rejected_request_is_no_result,
         a_temporary_cluster_is_compared_and_removed,
+        a_put_without_a_response_is_reported,
     ]
 )

@@ -9,7 +9,7 @@ import signal
 import subprocess
 import tempfile
 
-from harness import COXCTL, COXSWAIN, contains, equal, eventually, kubectl, main, run, scratch
+from harness import COXCTL, COXSWAIN, Skip, contains, equal, eventually, kubectl, main, run, scratch
 
 NOBODY = 65534
 faults_of_seed_7 = []
@@ -87,6 +87,11 @@ def a_test_that_cannot_start_is_no_violation():
     for flags, env, message in (("--duration", "10"), {}, "--duration"), ((), {"TMPDIR": "/missing"}, "TMPDIR"):
         code, output = run(COXCTL, "cluster", "chaos", *flags, env=env, check=False)
         equal((code, message in output), (2, True), output)
+    if os.getuid() != 0:
+        raise Skip("mounting a small disk needs root")
+    script = f"mount -t tmpfs -o size=1m none $TMPDIR && exec {COXCTL} cluster chaos"
+    code, output = run("unshare", "-m", "sh", "-c", script, env={"TMPDIR": scratch()}, check=False)
+    equal((code, "has 1 MiB of free space" in output), (2, True), output)
 
 
 main(

@@ -12,6 +12,7 @@
 #include "base/duration.h"
 #include "hosts/lifecycle/local/temporary_cluster.h"
 #include "hosts/lifecycle/progress.h"
+#include "kvstore/errors.h"
 #include "kvstore/proto/rpc.pb.h"
 #include "tools/coxctl/bench/report.h"
 #include "tools/coxctl/store_client.h"
@@ -21,6 +22,7 @@ namespace {
 
 // That a get workload puts first, if there are none yet.
 constexpr std::int64_t kKeysToRead = 10'000;
+constexpr std::int64_t kBytesToRead = 16 << 20;  // if the values are large
 
 const std::map<std::string, Workload> kWorkloads = {
     {"put", Workload::kPut}, {"get", Workload::kGet}, {"watch", Workload::kWatch}};
@@ -101,12 +103,15 @@ class Datastore {
         const Workload kind = kWorkloads.at(workload);
         if (kind == Workload::kGet && load_.keys() == 0) {
             Options fill = options;
-            fill.operations = std::min(kKeysToRead, kTimedWriteLimitBytes / (fill.value_bytes + 1));
+            fill.operations = std::min(kKeysToRead, kBytesToRead / (fill.value_bytes + 1) + 1);
             TRY_VOID(measure("Putting the keys to get", Workload::kPut, 100, fill));
         }
         const std::string title = fmt::format("Measuring {} with {} {}", workload, clients,
                                               clients == 1 ? "client" : "clients");
         TRY(Measurement measured, measure(title, kind, clients, options));
+        if (measured.is_cut_short)
+            say("{} with {} clients ended early, so that {} stays far from its quota.", workload,
+                clients, results_.name);
         if (measured.client_cpu_share > 0.9)
             say("{} with {} clients kept coxctl's own core busy, so {} may be faster.", workload,
                 clients, results_.name);
@@ -134,7 +139,15 @@ class Datastore {
             progress.update(count);
             return g_is_interrupted == 0;
         };
-        return load_.measure(workload, clients, options);
+        auto measured = load_.measure(workload, clients, options);
+        if (measured || !measured.error().message.ends_with(kvstore::errors::no_space().message))
+            return measured;
+        return base::Error(
+            measured.error().code,
+            measured.error().message +
+                ". It now rejects all puts. To make room, run coxctl compact with the "
+                "revision from coxctl status, which discards all history, then coxctl "
+                "defrag, and coxctl alarm disarm");
     }
 
     Load load_;
@@ -231,7 +244,7 @@ void add_load_flags(CLI::App* command, Flags& flags) {
     auto* duration =
         command
             ->add_option("--duration", flags.duration,
-                         "Time for each row. A row also ends after it has put 256 MiB.")
+                         "Time for each row. A row ends earlier if it would fill the datastore.")
             ->capture_default_str();
     command
         ->add_option("--operations", options.operations,

@@ -38,7 +38,8 @@ class Run {
         const Target* target = nullptr;
         const Options* options = nullptr;
         std::string prefix;
-        std::int64_t* keys = nullptr;  // each put adds one
+        Written* written = nullptr;
+        std::int64_t most_timed_puts = 0;
         Workload workload = Workload::kPut;
         int clients = 1;
     };
@@ -114,7 +115,7 @@ class Run {
     }
 
     void fill_put(pb::PutRequest* put) {
-        put->set_key(key_of((*plan_.keys)++));
+        put->set_key(key_of(plan_.written->keys++));
         put->set_value(
             value_pool().data() + random_.below(value_pool().size() - options_.value_bytes + 1),
             options_.value_bytes);
@@ -127,12 +128,12 @@ class Run {
     std::int64_t take_operations() {
         const bool writes = plan_.workload != Workload::kGet;
         std::int64_t count = writes ? options_.batch : 1;
-        if (options_.operations > 0)
+        if (options_.operations > 0) {
             count = std::min(count, options_.operations - operations_);
-        else if (operations_ > 0 &&
-                 (steady_clock::now() > began_ + options_.duration ||
-                  writes * operations_ * options_.value_bytes >= kTimedWriteLimitBytes))
-            count = 0;
+        } else if (operations_ > 0) {
+            out_.is_cut_short = writes && operations_ >= plan_.most_timed_puts;
+            if (out_.is_cut_short || steady_clock::now() > began_ + options_.duration) count = 0;
+        }
         operations_ += count;
         return status_ ? count : 0;
     }
@@ -140,7 +141,7 @@ class Run {
     std::pair<const char*, std::string> next_request(std::int64_t operations) {
         if (plan_.workload == Workload::kGet) {
             pb::RangeRequest get;
-            get.set_key(key_of(std::int64_t(random_.below(*plan_.keys))));
+            get.set_key(key_of(std::int64_t(random_.below(plan_.written->keys))));
             get.set_serializable(options_.is_serializable);
             return {"/etcdserverpb.KV/Range", get.SerializeAsString()};
         }
@@ -166,6 +167,10 @@ class Run {
                                                         target_.metadata());
             ended_ = steady_clock::now();
             if (!response) {
+                const base::Code code = response.error().code;
+                if (plan_.workload != Workload::kGet && net::maybe_processed(response.error()) &&
+                    (code == base::Code::kDeadlineExceeded || code == base::Code::kUnavailable))
+                    plan_.written->has_unanswered_put = true;
                 fail(response.error(), channel);
             } else if (plan_.workload == Workload::kGet && !api::wire::find(*response, kFoundKey)) {
                 fail(base::data_loss("a key that was put is missing"), channel);
@@ -227,7 +232,7 @@ class Run {
             const std::string_view key = api::wire::find(field.bytes, kEventKey).value_or("");
             std::int64_t number = -1;
             std::from_chars(key.data() + key.rfind('-') + 1, key.data() + key.size(), number);
-            if (number < first_key_ || number >= *plan_.keys)
+            if (number < first_key_ || number >= plan_.written->keys)
                 return base::data_loss("a watcher received an event for a key that was not put");
             out_.latencies.add(now - put_times_[number - first_key_]);
             ++out_.count;
@@ -239,7 +244,7 @@ class Run {
     const Plan plan_;
     const Target& target_;
     const Options& options_;
-    const std::int64_t first_key_ = *plan_.keys;
+    const std::int64_t first_key_ = plan_.written->keys;
     base::Random random_{base::entropy64()};
     std::deque<net::GrpcChannel> channels_;
     base::TaskGroup clients_;
@@ -256,6 +261,20 @@ class Run {
     Measurement out_;
 };
 
+// A datastore that reaches its quota rejects all writes, until an operator has made room.
+std::int64_t most_timed_puts(const Target& target, int value_bytes) {
+    constexpr std::int64_t kDefaultQuotaBytes = std::int64_t{2} << 30;  // etcd reports it since 3.6
+    constexpr std::int64_t kBytesPerKey = 100;
+    // With authentication, only root may get the status.
+    const auto status =
+        call_at<pb::StatusResponse>(target, "/etcdserverpb.Maintenance/Status", pb::StatusRequest())
+            .value_or(pb::StatusResponse());
+    const std::int64_t quota = status.dbsizequota() > 0 ? status.dbsizequota() : kDefaultQuotaBytes;
+    const std::int64_t left =
+        quota > status.dbsize() ? quota - status.dbsize() : kDefaultQuotaBytes;
+    return std::min(left / 4, std::int64_t{256} << 20) / (value_bytes + kBytesPerKey);
+}
+
 base::Task<Measurement> measure_on(base::Loop* loop, Run::Plan plan) {
     Run run(*loop, std::move(plan));
     co_return co_await run.measure();
@@ -268,21 +287,23 @@ Load::Load(Target target)
       prefix_(fmt::format("coxctl-bench/{:08x}/", std::uint32_t(base::entropy64()))) {}
 
 base::Result<Measurement> Load::measure(Workload workload, int clients, const Options& options) {
-    CHECK(workload != Workload::kGet || keys_ > 0);
+    CHECK(workload != Workload::kGet || keys() > 0);
     CHECK(std::size_t(options.value_bytes) <= value_pool().size());
     // An earlier token may have expired.
     if (!target_.user.empty()) TRY_VOID(sign_in(&target_, target_.timeout));
+    const std::int64_t most_puts = most_timed_puts(target_, options.value_bytes);
     return base::run_blocking<Measurement>([&](base::Loop& loop) {
-        return measure_on(&loop, {&target_, &options, prefix_, &keys_, workload, clients});
+        return measure_on(&loop,
+                          {&target_, &options, prefix_, &written_, most_puts, workload, clients});
     });
 }
 
 base::Status Load::remove_keys() {
     // etcd serves no other write during a deletion, and takes seconds for 100,000 keys.
     constexpr std::int64_t kKeysPerSlice = 5000;
-    if (keys_ == 0) return {};
+    if (keys() == 0) return {};
     if (!target_.user.empty()) TRY_VOID(sign_in(&target_, target_.timeout));
-    const std::int64_t slices = keys_ / kKeysPerSlice + 1;
+    const std::int64_t slices = keys() / kKeysPerSlice + 1;
     const auto bound = [&](std::int64_t slice) {
         return slice == slices ? kvstore::schema::prefix_end(prefix_)
                                : fmt::format("{}{:08x}", prefix_, (slice << 32) / slices);
@@ -294,6 +315,8 @@ base::Status Load::remove_keys() {
         TRY_VOID(
             call_at<pb::DeleteRangeResponse>(target_, "/etcdserverpb.KV/DeleteRange", request));
     }
+    if (written_.has_unanswered_put)
+        return base::unavailable("a put without a response may still be applied");
     return {};
 }
 
