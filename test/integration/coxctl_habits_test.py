@@ -130,10 +130,19 @@ def flags_stand_anywhere() -> None:
         f"get --endpoints {at} {other} user:1",
         f"get --endpoints {at} {other} -- user:1",
         f"--endpoints {at} --endpoints {other} get user:1",
+        f"get --endpoints [{at},{other}] user:1",
+        f"get user:1 --cluster= --endpoints {at}",
     ):
         equal(run(COXCTL, *line.split()), "user:1\none\n", line)
     equal(len(json.loads(run(COXCTL, "status", "--endpoints", at, other, "-ojson"))["members"]), 2)
     equal(run(COXCTL, "list", "--endpoints", at, other), coxctl("list"))
+    for key in "cache.user:1", "cache.user:5", "cache.user:9":
+        coxctl("put", key, "")
+    equal(run(COXCTL, "del", f"--endpoints={at}", "cache.user:1", "cache.user:9"), "2\n")
+    equal(run(COXCTL, "list", "--endpoints", at, "cache.user:9"), "cache.user:9\n")
+    rejected(run(COXCTL, "del", "--endpoints", at, "10.0.0.1:80", "z", check=False), "may be an address or a key")
+    equal(run(COXCTL, "del", "--endpoints", at, "--", "10.0.0.1:80", "10.0.0.9:80"), "0\n")
+    rejected(coxctl("put", "a", "b", "c", "d", check=False), "not expected: c d\n")
     # The second endpoint is not the end of a range.
     equal(run(COXCTL, "del", "0", "--endpoints", at, f"localhost:{free_port()}"), "1\n")
     equal(run(COXCTL, "put", "--endpoints", at, other, "a:1", "b:2"), "OK\n")

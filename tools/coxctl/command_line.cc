@@ -53,6 +53,16 @@ Words split_flag(const std::string& word) {
     return {word.substr(0, end), word.substr(word[end] == '=' ? end + 1 : end)};
 }
 
+// CLI11's own form of a list, --flag [A,B], as --flag A --flag B.
+Words expand_brackets(const Words& flag) {
+    const std::string& value = flag[1];
+    if (value.size() < 3 || value.front() != '[' || value.back() != ']') return flag;
+    Words out;
+    for (const std::string& item : CLI::detail::split(value.substr(1, value.size() - 2), ','))
+        out.insert(out.end(), {flag[0], item});
+    return out;
+}
+
 // Nothing if `words` do not name the last command of `path`.
 std::optional<Reading> read_as(const std::vector<CLI::App*>& path, const Words& words) {
     Reading out{.command = path.back()};
@@ -97,7 +107,10 @@ std::optional<Reading> read_as(const std::vector<CLI::App*>& path, const Words& 
             out.head.insert(out.head.end(), flag.begin(), flag.end());
             continue;
         }
-        if (flag.size() == 2 && option->get_allow_extra_args()) list_flag = std::ssize(out.flags);
+        if (flag.size() == 2 && option->get_allow_extra_args()) {
+            list_flag = std::ssize(out.flags);
+            flag = expand_brackets(flag);
+        }
         out.flags.push_back(std::move(flag));
     }
     if (!is_named()) return std::nullopt;
@@ -138,15 +151,39 @@ struct Positionals {
     CLI::Option* program = nullptr;
 };
 
-// Whether `word` is a further address after `first`. A key such as user:1 has that form too. Where
-// it `may_be_key`, it must also be a URL, have a qualified host, or share the host or the port.
-bool continues_addresses(const std::string& first, const std::string& word, bool may_be_key) {
+enum class Likeness {
+    kNoAddress,
+    kHostAndPort,  // as a key such as user:1 has them too
+    kIpAndPort,
+    kSibling,  // a URL, or an address with the same host or the same port
+};
+
+// How much `word` looks like a further address after `first`.
+Likeness likeness_of(const std::string& first, const std::string& word) {
     const auto known = net::Endpoint::parse(first.substr(0, first.find(',')));
     const auto next = net::Endpoint::parse(word.substr(0, word.find(',')));
     const bool is_url = word.find("://") != word.npos;
-    if (!known || !next || (!is_url && word.find('/') != word.npos)) return false;
-    return !may_be_key || is_url || next->host == known->host || next->port == known->port ||
-           next->host.find_first_of(".:") != std::string::npos;
+    if (!known || !next || (!is_url && word.find('/') != word.npos)) return Likeness::kNoAddress;
+    if (is_url || next->host == known->host || next->port == known->port) return Likeness::kSibling;
+    const bool is_ip =
+        word.starts_with('[') || next->host.find_first_not_of("0123456789.") == word.npos;
+    return is_ip && next->host.find_first_of(".:") != word.npos ? Likeness::kIpAndPort
+                                                                : Likeness::kHostAndPort;
+}
+
+// Whether `word`, which is one of `count` operands that the command has room for, belongs to
+// `flag` instead. `has_key`: whether another operand certainly is the command's key.
+bool continues_addresses(const Words& flag, const std::string& word, std::ptrdiff_t count,
+                         bool has_key) {
+    const Likeness likeness = likeness_of(flag.at(1), word);
+    if (has_key) return likeness != Likeness::kNoAddress;
+    // Either guess could make del delete the wrong range.
+    if (likeness == Likeness::kIpAndPort && count > 1)
+        throw CLI::ValidationError(
+            flag.front(), word +
+                              " may be an address or a key; separate addresses with commas, "
+                              "and put -- before keys");
+    return likeness >= Likeness::kIpAndPort;
 }
 
 // Scripts may write --endpoints A B or --set A B. This repeats the flag for B.
@@ -154,9 +191,9 @@ void continue_lists(const Positionals& positionals, Reading* reading) {
     const bool takes_marked = positionals.program == nullptr && positionals.room > 0;
     const std::ptrdiff_t marked =
         reading->after_mark && takes_marked ? std::ssize(*reading->after_mark) : 0;
-    const bool has_operand =
-        marked > 0 || positionals.required > 0 ||
-        std::ranges::any_of(reading->operands, [](auto& one) { return one.list_flag < 0; });
+    const bool has_key = marked > 0 || std::ranges::any_of(reading->operands, [](auto& one) {
+                             return one.list_flag < 0;
+                         });
     std::ptrdiff_t count = std::ssize(reading->operands) + marked;
     std::vector<Operand> kept;
     for (Operand& operand : reading->operands) {
@@ -165,7 +202,7 @@ void continue_lists(const Positionals& positionals, Reading* reading) {
         Words* flag = is_next ? &reading->flags[std::size_t(operand.list_flag)] : nullptr;
         if (is_next && count > positionals.required &&
             (count > positionals.room ||
-             continues_addresses(flag->at(1), operand.word, !has_operand))) {
+             continues_addresses(*flag, operand.word, count, has_key))) {
             flag->insert(flag->end(), {flag->front(), operand.word});
             --count;
         } else {

@@ -20,7 +20,8 @@ namespace tools {
 
 // Prepares `app` for one parse, and returns `words` in the order in which CLI11 understands them:
 // the command's names, its flags, and its arguments. Mistakes are left for CLI11 to report, except
-// that it throws CLI::ExtrasError for a program that lacks its "--".
+// that it throws a CLI::ParseError for a program that lacks its "--", and for a word that may be a
+// key or an address.
 std::vector<std::string> arrange_command_line(CLI::App& app, const std::vector<std::string>& words);
 
 }  // namespace tools

@@ -164,6 +164,11 @@ std::vector<std::string> unknown_words(const CLI::App& command) {
     return out;
 }
 
+// CLI11 keeps words in reverse, and its messages expect that.
+std::vector<std::string> reversed(const std::vector<std::string>& words) {
+    return {words.rbegin(), words.rend()};
+}
+
 int explain_error(const CLI::App& app, const CLI::ParseError& error) {
     const CLI::App* command = &app;
     std::string path = app.get_name();
@@ -190,6 +195,8 @@ int explain_error(const CLI::App& app, const CLI::ParseError& error) {
     int code = int(CLI::ExitCodes::RequiredError);
     if (lacks_command && !word.starts_with('-'))
         fmt::print(stderr, "{0}: unknown command {1:?}. {0} --help lists them.\n", path, word);
+    else if (error.get_exit_code() == int(CLI::ExitCodes::ExtrasError))
+        code = print_error(app, CLI::ExtrasError(reversed(unknown_words(*command))));
     else
         code = print_error(app, error);
     if (const std::string meant = suggestion(*command, path, word); !meant.empty())

@@ -293,8 +293,10 @@ bool has_flag(const std::string& name) {
 
 CLI::Option* add_cluster_option(CLI::App* command) {
     // An unset shell variable must not select this host.
-    const auto is_given = [](const std::string& path) {
-        return path.empty() ? "expected the directory of a local cluster" : "";
+    const auto is_given = [command](const std::string& path) {
+        const bool has_endpoints = std::ranges::any_of(
+            command->parse_order(), [](auto* option) { return option->check_name("--endpoints"); });
+        return path.empty() && !has_endpoints ? "expected the directory of a local cluster" : "";
     };
     return command
         ->add_option("--cluster", common.cluster,
