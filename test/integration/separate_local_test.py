@@ -6,6 +6,7 @@ import json
 import os
 import pathlib
 import re
+import signal
 import subprocess
 from typing import Any
 
@@ -82,6 +83,20 @@ def up_replaces_a_killed_leader() -> None:
     equal(states("scheduler"), ["leader", "standby"])
 
 
+def the_cures_for_api_servers_spare_the_datastore() -> None:
+    before = status()
+    os.kill(before["processes"][1]["pid"], signal.SIGSTOP)
+    findings = json.loads(shell("coxctl doctor --cluster demo -o json").stdout)["findings"]
+    [cure] = [finding["cure"] for finding in findings if finding["check"] == "apiserver" and finding["subject"] == "m2"]
+    succeeds(re.match(r"Run (.*?)\. If", cure)[1])
+    for number in 1, 2, 3:
+        succeeds(f"coxctl cluster kill-member apiserver-{number} --cluster demo")
+    dead = shell("coxctl cluster status --cluster demo")
+    equal(dead.returncode, 1)
+    succeeds(dead.stderr.split("no API server is running. To start them, run ")[1])
+    equal([member["pid"] for member in status()["members"]], [member["pid"] for member in before["members"]])
+
+
 def standbys_take_over() -> None:
     for role in "controllers", "scheduler":
         contains(succeeds(f"coxctl cluster stop-member {role} --dir demo").stderr, f"stopped {role}-")
@@ -137,6 +152,7 @@ main(
     [
         each_component_is_a_process,
         up_replaces_a_killed_leader,
+        the_cures_for_api_servers_spare_the_datastore,
         standbys_take_over,
         a_clone_has_separate_processes_too,
         status_fails_without_a_quorum,

@@ -352,7 +352,7 @@ void add_cluster_commands(CLI::App& app, int* exit_code) {
     auto* status_command =
         command("status",
                 "Show each member's health and endpoints, and the current leaders. Exit with 1 if "
-                "the cluster has no quorum.");
+                "the cluster has no quorum, or no API server.");
     status_command->add_option("-o,--output", format, "Output format: table or json.")
         ->check(CLI::IsMember({"table", "json"}))
         ->capture_default_str();

@@ -119,6 +119,18 @@ bool has_quorum(const Cluster& cluster, const ClusterReport& report) {
     return members_of(store).has_value();
 }
 
+// A member that is not separate has its API server for as long as it runs.
+base::Status check_api_servers(const Cluster& cluster) {
+    const auto processes = cluster.processes();
+    const auto serves = [&](const ClusterProcess& process) {
+        return process.lease.empty() && cluster.daemon(process.name).pid() != 0;
+    };
+    if (processes.empty() || std::ranges::any_of(processes, serves)) return {};
+    return base::unavailable(
+        "no API server is running. To start them, run coxctl cluster up --cluster " +
+        shell_word(cluster.directory()));
+}
+
 }  // namespace
 
 boost::json::object cluster_status_json(const Cluster& cluster) {
@@ -132,7 +144,7 @@ base::Status print_cluster_status(const Cluster& cluster, bool as_json) {
     else
         print_status_table(cluster, report.json);
     (void)std::fflush(stdout);
-    if (has_quorum(cluster, report)) return {};
+    if (has_quorum(cluster, report)) return check_api_servers(cluster);
     return base::unavailable(fmt::format(
         "the cluster has no quorum: {} of its {} members respond. To start the others, run coxctl "
         "cluster up --cluster {}",

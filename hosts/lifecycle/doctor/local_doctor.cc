@@ -100,6 +100,12 @@ class LocalDoctor {
                            shell_word(cluster_.daemon(name).log()));
     }
 
+    // The name of the process that serves the API for the member with this index.
+    std::string api_server_of(std::size_t index) const {
+        const auto separate = cluster_.processes();
+        return separate.empty() ? members_[index].name : separate[index].name;
+    }
+
     void check_members() {
         const bool has_quorum =
             std::ranges::any_of(members_, [](auto& m) { return bool(m.quorum); });
@@ -125,11 +131,11 @@ class LocalDoctor {
                 checks_.add(Checks::kError, "isolated", m.name,
                             m.name + " runs, but is not in contact with the leader",
                             restart_cure(m.name));
-            else if (m.ready.failed())
+            else if (m.ready.failed() && cluster_.daemon(api_server_of(i)).pid() != 0)
                 checks_.add(
                     Checks::kError, "apiserver", m.name,
                     fmt::format("The API server of {} is not ready: {}", m.name, m.ready.error()),
-                    restart_cure(m.name));
+                    restart_cure(api_server_of(i)));
             if (m.ready) prober_.server.url = cluster_.member_url(cluster_.members()[i], "api");
         }
         if (!has_quorum)
