@@ -124,7 +124,7 @@ def the_package_is_made_of_what_is_built():
     if "INTERP" in run("readelf", "--segments", COXCTL):
         raise Missing("packages are made of the static programs of tools/dev build")
     share = root / "share"
-    fast = {"DPKG_DEB_COMPRESSOR_TYPE": "gzip", "DPKG_DEB_COMPRESSOR_LEVEL": "1"}
+    fast = {"DPKG_DEB_COMPRESSOR_TYPE": "none"}
     new = pathlib.Path(run(SOURCE / "packaging/make_deb", BUILD, share, env=fast, timeout=300).strip())
     version = run(COXCTL, "--version").split()[1]
     # The same, as it was before.

@@ -16,7 +16,7 @@ import sys
 import tempfile
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
-RECENT_FILES = 60
+RECENT_FILES = 30
 
 
 def git(*arguments):

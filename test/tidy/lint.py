@@ -61,7 +61,8 @@ def compiler_flags(build):
                 flags[word] = None
     # clang-tidy 22 rejects the consteval code of fmt 10. The compiler checks the format strings.
     # Only a build with fuzzers defines the other macro.
-    return [f"-I{ROOT}", f"-isystem{build}", "-w", "-DFMT_CONSTEVAL=", "-DSERVER_OPTIMIZATION=0", *flags]
+    warnings = "-Wno-everything", "-Wreserved-identifier"
+    return [f"-I{ROOT}", f"-isystem{build}", *warnings, "-DFMT_CONSTEVAL=", "-DSERVER_OPTIMIZATION=0", *flags]
 
 
 def units_of(files):
