@@ -6,6 +6,7 @@
 
 #include "api/proto/coordination_v1.pb.h"
 #include "api/proto/core_v1_node.pb.h"
+#include "api/v1.h"
 
 namespace tools {
 

@@ -6,6 +6,7 @@
 #include <string>
 
 #include "api/proto/core_v1_pod.pb.h"
+#include "api/v1.h"
 
 namespace tools {
 

@@ -6,6 +6,7 @@
 
 #include "api/proto/admissionregistration_v1.pb.h"
 #include "api/scheme.h"
+#include "api/v1.h"
 
 namespace kinds {
 

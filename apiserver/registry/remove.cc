@@ -15,6 +15,7 @@
 #include "apiserver/registry/registry.h"
 #include "base/log.h"
 #include "kinds/kind_rules.h"
+#include "schema/conversion/conversion.h"
 #include "schema/custom_resource.h"
 
 namespace apiserver {

@@ -6,6 +6,7 @@
 #include <map>
 
 #include "api/codec/equal.h"
+#include "api/codec/json.h"
 #include "api/quantity.h"
 #include "api/util.h"
 #include "kinds/defaults.h"

@@ -5,6 +5,7 @@
 #include <optional>
 #include <set>
 
+#include "base/loop.h"
 #include "simulate/model/dump.h"
 #include "simulate/model/mirror.h"
 

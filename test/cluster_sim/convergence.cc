@@ -1,3 +1,4 @@
+#include "api/codec/json.h"
 #include "api/proto/core_v1_replicationcontroller.pb.h"
 #include "api/proto/discovery_v1.pb.h"
 #include "api/selector.h"

@@ -15,7 +15,7 @@ using api::apps::Deployment;
 using Scaler = api::autoscalingv2::HorizontalPodAutoscaler;
 
 // Answers metrics as their API servers would.
-class Measured final : public test::ForwardingClient {
+class Measured final : public api::ForwardingClient {
   public:
     using ForwardingClient::ForwardingClient;
     base::Task<boost::json::value> get_json(std::string path) override {

@@ -17,14 +17,14 @@ namespace cel = api::cel;
 namespace json = boost::json;
 
 // A client whose owner dies after so many writes.
-class MortalClient final : public test::ForwardingClient {
+class MortalClient final : public api::ForwardingClient {
   public:
     MortalClient(std::shared_ptr<api::Client> real, int writes)
         : ForwardingClient(std::move(real)), left_(writes) {}
     bool dead() const { return left_ < 0; }
 
   private:
-    std::optional<base::Error> refuse(const test::Call& call) override {
+    std::optional<base::Error> refuse(const api::ClientCall& call) override {
         if (!call.writes() || --left_ >= 0) return std::nullopt;
         return base::cancelled("its process is gone");
     }

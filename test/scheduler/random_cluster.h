@@ -6,6 +6,7 @@
 
 #include "api/proto/core_v1_node.pb.h"
 #include "api/proto/core_v1_pod.pb.h"
+#include "api/v1.h"
 #include "base/random.h"
 
 namespace test {

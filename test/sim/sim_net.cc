@@ -1,6 +1,7 @@
 #include "test/sim/sim_net.h"
 
 #include "base/check.h"
+#include "base/loop.h"
 #include "raft/transport/wire.h"
 
 namespace sim {
