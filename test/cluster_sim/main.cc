@@ -20,7 +20,8 @@
 #include "test/support/source_root.h"
 
 // Exists only in a build with -fprofile-instr-generate.
-extern "C" [[gnu::weak]] int __llvm_profile_write_file();  // NOLINT(bugprone-reserved-identifier)
+extern "C" [[gnu::weak]] int
+__llvm_profile_write_file();  // NOLINT(clang-diagnostic-reserved-identifier)
 
 namespace cluster_sim {
 namespace {

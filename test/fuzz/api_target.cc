@@ -20,14 +20,14 @@
 #include "test/fuzz/target.h"
 
 // From <sanitizer/allocator_interface.h>, which the linter's Clang does not have.
-// NOLINTBEGIN(bugprone-reserved-identifier)
+// NOLINTBEGIN(clang-diagnostic-reserved-identifier)
 extern "C" {
 int __sanitizer_get_ownership(const volatile void* block);
 std::size_t __sanitizer_get_allocated_size(const volatile void* block);
 int __sanitizer_install_malloc_and_free_hooks(void (*on_malloc)(const volatile void*, std::size_t),
                                               void (*on_free)(const volatile void*));
 }
-// NOLINTEND(bugprone-reserved-identifier)
+// NOLINTEND(clang-diagnostic-reserved-identifier)
 
 namespace fuzz {
 namespace {
