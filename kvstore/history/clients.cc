@@ -167,7 +167,7 @@ base::Awaitable<void> client(State* state, std::size_t number) {
             if (is_pinned) state->options->on_put(endpoint);
         } else {
             // What reads were not answered says nothing; what became of a write is unknown, and
-            // its client begins anew under another number.
+            // its client continues under another number.
             if (op.kind != Kind::kGet && net::maybe_processed(done.error()))
                 state->operations.push_back(std::move(op));
             process += 1000;

@@ -30,7 +30,7 @@ struct Reading {
     std::string unfinished;           // the last word, if it is a flag that lacks its value
 };
 
-// As in CLI11, a negative number is none, and neither is text such as -----BEGIN.
+// As in CLI11, neither a negative number nor text such as -----BEGIN is a flag.
 bool is_flag_word(const std::string& word) {
     std::string name, value;
     return CLI::detail::split_long(word, name, value) ||

@@ -102,7 +102,7 @@ base::Status run_for_events(const std::vector<std::string>& program,
     return {};
 }
 
-// Ends only with an error. A member's failure is none, because the others have the same history.
+// Ends only with an error. It continues after a member fails: the others have the same history.
 base::Task<void> follow_watch(StoreConnection* connection, KeyWatch* watch) {
     for (;;) {
         CO_TRY(watch->stream,
