@@ -12,12 +12,13 @@ bool planted(PlantedBug bug) {
 }
 
 bool plant(std::string_view name) {
+    g_planted = PlantedBug::kNone;
     for (const auto& known : kPlantedBugs)
         if (known.name == name) {
             g_planted = known.bug;
             return true;
         }
-    return false;
+    return name.empty();
 }
 
 }  // namespace base

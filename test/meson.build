@@ -2,6 +2,7 @@
 subdir('support')
 subdir('base')
 subdir('net')
+subdir('model')
 subdir('raft')
 subdir('kvstore')
 subdir('hosts')

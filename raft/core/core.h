@@ -157,7 +157,6 @@ class Core {
   public:
     // `source` outlives the core.
     Core(CoreOptions options, Recovered recovered, EntrySource& source);
-    Core(const Core&) = delete;
     Core& operator=(const Core&) = delete;
 
     // --- inputs
@@ -250,6 +249,9 @@ class Core {
     Index emitted() const { return emitted_; }
 
   private:
+    friend class Inspector;  // of the model check, test/model
+    Core(const Core&) = default;
+
     struct PendingWrite {
         std::uint64_t ticket = 0;
         Index first;    // of the entries in it

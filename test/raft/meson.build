@@ -6,6 +6,6 @@ sources = files('config_test.cc', 'core_test.cc', 'origin_test.cc', 'posix_disk_
 raft_test = executable('raft_test', joined ? run_command(join, sources, check: true).stdout().strip().split('\n') : sources,
   peer_proto,
   files('../sim/sim_disk.cc', '../sim/world.cc'),
-  link_with: source_root_lib, cpp_args: ['-Wno-conversion', '-Wno-shadow'],
+  link_with: [source_root_lib, trace_lib], cpp_args: ['-Wno-conversion', '-Wno-shadow'],
   dependencies: [raft_wal_dep, raft_wire_dep, dep_protobuf, dep_gtest])
 test('raft', raft_test, suite: ['unit', 'tsan'], protocol: 'gtest', timeout: 180)
