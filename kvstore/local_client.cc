@@ -26,6 +26,16 @@ std::int64_t queued_bytes(const WatchUpdate& update) {
     return out;
 }
 
+// Calls `serve(status)` with whether the member has data to serve. Store loop.
+template <class Serve>
+void past_guard(Node& node, Serve serve) {
+    StateGuard& guard = node.state_guard();
+    if (!guard.is_holding()) return serve(guard.status());
+    guard.hold([&guard, s = std::move(serve)](base::Status held) mutable {
+        s(held ? guard.status() : held);
+    });
+}
+
 // One watch: a sink on the store's loop, a queue on the client's.
 class LocalWatcher final : public Watcher, public std::enable_shared_from_this<LocalWatcher> {
   public:
@@ -184,16 +194,20 @@ class LocalClient final : public Client {
         request.previous = options.previous;
         const bool progress = options.progress;
         auto start = [&store = store_, &node = node_, request, sink, progress,
-                      sinks = progress_](base::UniqueFunction<void(std::int64_t)> resolve) {
-            store.post([&node, request, sink, progress, sinks, r = std::move(resolve)]() mutable {
+                      sinks = progress_](Done<std::int64_t> resolve) {
+            auto add = [&node, request, sink, progress, sinks,
+                        r = std::move(resolve)](const base::Status& has_state) mutable {
+                if (!has_state) return r(has_state.error());
                 sink->id = node.hub().add(request, sink.get());
                 if (progress) sinks->push_back(sink);
                 const auto revision = node.store().revision();
                 if (!node.hub().synced(sink->id)) node.pump();
                 r(revision);
-            });
+            };
+            store.post([&node, a = std::move(add)]() mutable { past_guard(node, std::move(a)); });
         };
-        const std::int64_t revision = co_await base::suspend<std::int64_t>(std::move(start));
+        CO_TRY(const std::int64_t revision,
+               co_await base::suspend<base::Result<std::int64_t>>(std::move(start)));
         watcher->registered(sink, revision);
         co_return std::shared_ptr<Watcher>(std::move(watcher));
     }
@@ -221,12 +235,16 @@ class LocalClient final : public Client {
         // On the heap, because moving a message is slow.
         auto start = [this, method, request = std::make_unique<Request>(std::move(request))](
                          base::UniqueFunction<void(base::Result<T>)> resolve) mutable {
-            send([node = &node_, method, request = std::move(request),
-                  r = std::move(resolve)]() mutable {
+            auto serve = [node = &node_, method, request = std::move(request),
+                          r = std::move(resolve)](const base::Status& has_state) mutable {
+                if (!has_state) return r(has_state.error());
                 if constexpr (std::is_same_v<Method, WithCaller<Request, T>>)
                     (node->*method)(std::move(*request), std::move(r), Caller());  // trusted
                 else
                     (node->*method)(std::move(*request), std::move(r));
+            };
+            send([&node = node_, s = std::move(serve)]() mutable {
+                past_guard(node, std::move(s));
             });
         };
         return calls_.wait<T>(std::move(start));

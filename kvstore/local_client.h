@@ -1,6 +1,6 @@
 #pragma once
 // LocalClient: the store of this process. Calls are posted to the store's loop and answered on the
-// caller's; nothing is serialized on the way.
+// caller's; nothing is serialized on the way. All but status() pass the node's StateGuard.
 
 #include <memory>
 

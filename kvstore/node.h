@@ -20,6 +20,7 @@
 #include "kvstore/machine.h"
 #include "kvstore/replica/replica.h"
 #include "kvstore/settings.h"
+#include "kvstore/state_guard.h"
 #include "kvstore/timers.h"
 
 namespace coxswainpb {
@@ -147,6 +148,10 @@ class Node {
     // are served as before.
     void leave() { leaving_ = true; }
     bool leaving() const { return leaving_; }
+    // Every client's call passes it before it reaches the node. The first use starts it.
+    StateGuard& state_guard() {
+        return state_guard_ ? *state_guard_ : state_guard_.emplace(*timers_, replica_);
+    }
 
     // Cluster and member id, revision and term. Answers that a state machine made get the rest
     // filled in.
@@ -250,6 +255,7 @@ class Node {
     std::vector<base::UniqueFunction<void()>> wait_for_alarm_;
     using Probe = std::shared_ptr<base::UniqueFunction<void(base::Status)>>;
     std::vector<Probe> probes_;
+    std::optional<StateGuard> state_guard_;
     std::optional<std::int64_t> leader_lost_ms_;
     std::int64_t tick_due_ms_ = INT64_MAX;
     std::atomic<bool> lacks_leader_ = false;

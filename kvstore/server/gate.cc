@@ -8,7 +8,6 @@
 #include "kvstore/auth/calls.h"
 #include "kvstore/node.h"
 #include "kvstore/server/jwt.h"
-#include "raft/core/core.h"
 
 namespace kvstore {
 
@@ -49,55 +48,8 @@ Gate::Gate(base::Loop& loop, Node& node, std::shared_ptr<const Jwt> jwt, int bcr
       jwt_(std::move(jwt)),
       bcrypt_cost_(bcrypt_cost),
       alive_(std::make_shared<bool>(true)),
-      pool_("store-auth", 1) {
-    await_state();
-}
-
-// A member publishes itself once it is in contact with a leader, so its committed log has the
-// cluster's state if it has that entry, and the member needs no quorum to serve again. Under repair,
-// the entry may be from before a loss of data.
-void Gate::await_state() {
-    const Replica& replica = node_.replica();
-    const raft::Index logged = replica.committed_index();
-    const auto* own = replica.core().log().config_at(logged).find(replica.id());
-    const bool log_has_state = own != nullptr && own->started && !replica.core().repairing();
-    if (!log_has_state) confirm_state();
-    const auto until = node_.machine().now_ms() + replica.request_timeout().count();
-    hold_check_.every(base::Millis(5), [this, until, logged, log_has_state] {
-        if (log_has_state && node_.machine().applied().index >= logged) has_reached_state_ = true;
-        if (has_reached_state_ || node_.replica().core().lacks_state() ||
-            node_.machine().now_ms() >= until)
-            release_held();
-        if (has_reached_state_ || (!is_holding_ && !log_has_state)) hold_check_.cancel();
-    });
-}
-
-void Gate::confirm_state() {
-    node_.replica().read_index([this, alive = alive_](base::Result<raft::Index> index) {
-        if (!*alive) return;
-        if (!index) return confirm_again_.after(base::Millis(5), [this] { confirm_state(); });
-        has_reached_state_ = true;
-        release_held();
-    });
-}
-
-void Gate::release_held() {
-    is_holding_ = false;
-    for (auto& call : std::exchange(held_, {}))
-        call();
-}
-
-void Gate::hold(std::string path, std::string token, std::shared_ptr<const net::PeerIdentity> peer,
-                Resolved resolved) {
-    constexpr std::size_t kMaxHeld = 10'000;
-    if (held_.size() == kMaxHeld) return resolved(errors::too_many_requests());
-    held_.push_back([this, p = std::move(path), t = std::move(token), from = std::move(peer),
-                     done = std::move(resolved)]() mutable {
-        if (auto served = has_data_for(p); !served) return done(served.error());
-        if (!enabled()) return done(Caller::nobody());
-        resolve_enabled(p, t, from.get(), std::move(done));
-    });
-}
+      pool_("store-auth", 1),
+      guard_(node.state_guard()) {}
 
 Gate::~Gate() {
     *alive_ = false;
@@ -115,19 +67,10 @@ bool Gate::knows_leader() const {
     return node_.replica().leader() != raft::kNobody;
 }
 
-bool Gate::has_state() const {
-    return has_reached_state_ && !node_.replica().core().lacks_state();
-}
-
 base::Status Gate::has_data_for(std::string_view path) const {
-    if (has_state() || path == "/etcdserverpb.Maintenance/Status" ||
-        path == "/etcdserverpb.Cluster/MemberList")
+    if (path == "/etcdserverpb.Maintenance/Status" || path == "/etcdserverpb.Cluster/MemberList")
         return {};
-    if (node_.replica().core().lacks_state())
-        return base::unavailable("this member has lost its database, and waits for a copy");
-    // Not etcd's error for a missing leader, on which its clients give up a watch.
-    return base::unavailable(std::string("this member has not caught up with the cluster yet") +
-                             (knows_leader() ? "" : ", and has no leader"));
+    return guard_.status();
 }
 
 bool Gate::learner_serves(std::string_view path) {

@@ -9,13 +9,13 @@
 #include <memory>
 #include <string>
 #include <string_view>
-#include <vector>
 
 #include "base/coro.h"
 #include "base/function.h"
 #include "base/result.h"
 #include "kvstore/auth/caller.h"
 #include "kvstore/errors.h"
+#include "kvstore/state_guard.h"
 #include "net/grpc.h"
 
 namespace kvstore {
@@ -34,33 +34,29 @@ class Gate {
 
     bool enabled() const;
     Node& node() { return node_; }
+    StateGuard& guard() { return guard_; }
     base::Loop& loop() { return loop_; }
     const std::shared_ptr<const Jwt>& jwt() const { return jwt_; }
     int bcrypt_cost() const { return bcrypt_cost_; }
 
     // To be asked before anything else. A learner serves its state, snapshots and serializable
     // ranges only; who wants a leader (`hasleader`) is refused at once while there is none. A
-    // member without has_state() serves only its status and the member list.
+    // member without the state serves only its status and the member list. While the guard holds
+    // calls, they wait for it, and must then be admitted again.
     template <class Call>
     base::Status admits(const Call& call) const {
         if (is_learner() && !learner_serves(call.path()))
             return errors::not_supported_for_learner();
         if (!knows_leader() && call.metadata("hasleader") == "true") return errors::no_leader();
-        return is_holding_ ? base::Status() : has_data_for(call.path());
+        return guard_.is_holding() ? base::Status() : has_data_for(call.path());
     }
 
     // At once as a rule; after a read index when a simple token was made by another member in an
     // entry that is not applied here yet. Unauthenticated for a token that is not good; else as
-    // auth::may_call for the call's path. After a start, calls wait for has_state(). They fail
-    // with Unavailable if that takes longer than a request may.
+    // auth::may_call for the call's path.
     using Resolved = base::UniqueFunction<void(base::Result<Caller>)>;
     template <class Call>
     void resolve(const Call& call, Resolved resolved) {
-        if (is_holding_)
-            return hold(std::string(call.path()), std::string(token_of(call)), call.peer(),
-                        std::move(resolved));
-        // A stream may have been admitted while calls were held.
-        if (auto served = has_data_for(call.path()); !served) return resolved(served.error());
         if (!enabled()) return resolved(Caller::nobody());
         resolve_enabled(call.path(), token_of(call), call.peer().get(), std::move(resolved));
     }
@@ -82,15 +78,7 @@ class Gate {
     bool is_learner() const;
     bool knows_leader() const;
     static bool learner_serves(std::string_view path);
-    // Whether this database has reached the cluster's state at some time, and has replayed its log
-    // since the start. Until then it may lack any key, and the entry that enabled authentication.
-    bool has_state() const;
     base::Status has_data_for(std::string_view path) const;
-    void hold(std::string path, std::string token, std::shared_ptr<const net::PeerIdentity> peer,
-              Resolved resolved);
-    void await_state();
-    void confirm_state();
-    void release_held();
     void resolve_enabled(std::string_view path, std::string_view token,
                          const net::PeerIdentity* peer, Resolved resolved);
     void identify(std::string_view token, const net::PeerIdentity* peer, Resolved resolved);
@@ -111,11 +99,7 @@ class Gate {
     std::size_t waiting_ = 0;
     std::shared_ptr<bool> alive_;
     base::WorkerPool pool_;
-    bool has_reached_state_ = false;
-    bool is_holding_ = true;
-    std::vector<base::UniqueFunction<void()>> held_;
-    base::Timer hold_check_{loop_};
-    base::Timer confirm_again_{loop_};
+    StateGuard& guard_;
 };
 
 }  // namespace kvstore

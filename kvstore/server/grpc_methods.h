@@ -18,6 +18,21 @@ inline base::Awaitable<void> refuse(std::shared_ptr<net::GrpcStream> stream, bas
     co_return;
 }
 
+inline base::Awaitable<void> serve_after_hold(std::shared_ptr<Gate> gate,
+                                              net::GrpcService::Streaming handler,
+                                              std::shared_ptr<net::GrpcStream> stream) {
+    base::Status in;
+    if (gate->guard().is_holding()) {
+        auto hold = [gate](base::UniqueFunction<void(base::Status)> resume) {
+            gate->guard().hold(std::move(resume));
+        };
+        in = co_await base::suspend<base::Status>(std::move(hold));
+    }
+    if (in) in = gate->admits(*stream);
+    if (!in) co_return stream->finish(in.error());
+    co_await handler(std::move(stream));
+}
+
 // A table of methods whose handlers get the calls that the gate admits.
 struct GatedService {
     net::GrpcService& service;
@@ -29,7 +44,12 @@ struct GatedService {
                                                          std::string_view message) {
             StoreMetrics::count_request(false, call->metadata("client-api-version"));
             if (auto in = gate->admits(*call); !in) return call->fail(in.error());
-            h(std::move(call), message);
+            if (!gate->guard().is_holding()) return h(std::move(call), message);
+            gate->guard().hold([gate, h, call, copy = std::string(message)](base::Status in) {
+                if (in) in = gate->admits(*call);
+                if (!in) return call->fail(in.error());
+                h(call, copy);
+            });
         };
         service.unary(std::move(path), std::move(run));
     }
@@ -37,6 +57,7 @@ struct GatedService {
         auto run = [gate = gate, h = std::move(handler)](std::shared_ptr<net::GrpcStream> stream) {
             StoreMetrics::count_request(true, stream->metadata("client-api-version"));
             if (auto in = gate->admits(*stream); !in) return refuse(std::move(stream), in.error());
+            if (gate->guard().is_holding()) return serve_after_hold(gate, h, std::move(stream));
             return h(std::move(stream));
         };
         service.streaming(std::move(path), std::move(run));

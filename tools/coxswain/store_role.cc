@@ -404,6 +404,7 @@ struct StoreRole::Impl {
         snapshots.reset();
         stopping.request_stop();  // a snapshot that is being saved
         membership.reset();
+        if (node) node->state_guard().release();
         if (leader_calls) leader_calls->stop_waiting();
         if (agent) co_await agent->stop();
         for (const auto& server : servers)
