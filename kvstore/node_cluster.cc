@@ -6,6 +6,7 @@
 #include "kvstore/core/member_checks.h"
 #include "kvstore/node_calls.h"
 #include "kvstore/proto/members.pb.h"
+#include "kvstore/replica/member_codec.h"
 #include "raft/core/core.h"
 
 namespace kvstore {
@@ -52,7 +53,8 @@ void Node::member_list(bool linearizable, Done<pb::MemberListResponse> done) {
     auto list = [this]() {
         pb::MemberListResponse response;
         fill_header(response.mutable_header());
-        for (const auto& member : replica_.members())
+        const raft::Log& log = replica_.core().log();
+        for (const auto& member : to_members(log.config_at(log.commit())))
             fill_member(member, response.add_members());
         return response;
     };
