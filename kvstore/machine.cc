@@ -11,6 +11,7 @@
 #include "kvstore/mvcc/schema.h"
 #include "kvstore/mvcc/unfinished.h"
 #include "kvstore/operation_times.h"
+#include "raft/core/config.h"
 
 namespace kvstore {
 
@@ -76,6 +77,12 @@ Database::Options database_options(const Machine::Options& options,
     out.make_room = [ballast] { return ballast->give_up(); };
     if (options.on_failure) out.on_failure = options.on_failure;
     return out;
+}
+
+std::string removed_key(raft::NodeId member) {
+    std::string key(schema::kMetaRemoved);
+    base::append_le(&key, member.value());
+    return key;
 }
 
 // Before it compacts, a kube-apiserver notes here, with a transaction, how far it will.
@@ -154,7 +161,16 @@ void Machine::confirm_copy() {
 }
 
 void Machine::keep_membership(std::string_view bytes) {
+    const auto before = raft::decode_config_entry(kept_membership());
+    const auto after = raft::decode_config_entry(bytes);
+    if (before && after)
+        for (const raft::Peer& peer : before->config.members())
+            if (after->config.find(peer.id) == nullptr) db_->put(removed_key(peer.id), "");
     db_->put(schema::kMetaMembership, bytes);
+}
+
+bool Machine::has_removed(raft::NodeId member) const {
+    return db_->get(removed_key(member)).has_value();
 }
 
 std::string Machine::kept_membership() const {

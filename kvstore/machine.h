@@ -136,6 +136,8 @@ class Machine final : public StateMachine {
     void end_of_batch(raft::Position upto) override;
     void keep_membership(std::string_view bytes) override;
     std::string kept_membership() const override;
+    // Whether an applied entry has removed `member`. Earlier releases did not record that.
+    bool has_removed(raft::NodeId member) const;
     raft::Position applied() const override { return applied_; }
     void sync(base::UniqueFunction<void(base::Result<raft::Position>)> done) override;
     base::Result<std::unique_ptr<SnapshotReader>> open_snapshot() override;

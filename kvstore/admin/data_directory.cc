@@ -18,6 +18,7 @@ namespace {
 constexpr const char* kIdentity = "/identity";
 constexpr const char* kNewIdentity = "/identity.new";
 constexpr const char* kRepairIdentity = "/identity.repair";
+constexpr const char* kRemoved = "/removed";
 
 // Unlike fs::exists, it does not take a path that cannot be examined for a missing one.
 base::Result<bool> is_present(const std::string& path) {
@@ -149,6 +150,19 @@ base::Status discard_at_next_start(const std::string& directory, Identity identi
 
 std::vector<std::string> diverged_snapshots(const std::string& directory) {
     return kvstore::SnapshotSeries(diverged_series(directory)).files();
+}
+
+base::Status mark_removed(const std::string& directory, const Identity& identity) {
+    return base::write_file_atomic(directory + kRemoved, encode(identity), 0600);
+}
+
+base::Status check_not_removed(const std::string& directory, const Identity& identity) {
+    TRY(const auto removed, read_identity(directory + kRemoved));
+    // A restore in place gives the member another ID.
+    if (!removed || removed->cluster != identity.cluster || removed->id != identity.id) return {};
+    return base::Error(base::Code::kFailedPrecondition,
+                       "this member was removed from the cluster; to add it again, run coxctl "
+                       "member add and start it with an empty --data-dir");
 }
 
 }  // namespace tools

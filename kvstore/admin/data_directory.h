@@ -6,6 +6,8 @@
 //   identity         the member has run, so it must have a log
 //   identity.repair  the data is to be saved in a file, and replaced by that of the peers
 //
+// The file `removed` names a member whose removal from its cluster has committed.
+//
 // Blocking. The caller holds the directory's base::PlaceInUse.
 
 #include <optional>
@@ -33,5 +35,11 @@ base::Status discard_at_next_start(const std::string& directory, Identity identi
 
 // The paths of those snapshots.
 std::vector<std::string> diverged_snapshots(const std::string& directory);
+
+// Records the member's removal, so that it does not serve old data after a restart.
+base::Status mark_removed(const std::string& directory, const Identity& identity);
+
+// FailedPrecondition after mark_removed() for the same member of the same cluster.
+base::Status check_not_removed(const std::string& directory, const Identity& identity);
 
 }  // namespace tools

@@ -131,6 +131,7 @@ base::Result<Identity> find_identity(const IdentityOptions& config) {
         TRY(identity, first_identity(config));
         TRY_VOID(create_data_directory(config.data_dir, *identity));
     }
+    TRY_VOID(check_not_removed(config.data_dir, *identity));
     identity->place = std::move(place);
     return std::move(*identity);
 }

@@ -48,6 +48,9 @@ inline constexpr std::string_view kMetaCompacted = "mcompacted";  // i64: reads 
 inline constexpr std::string_view kMetaScrubbed =
     "mscrubbed";  // i64: everything below it is physically gone
 
+// Before a member's ID (u64, little-endian): an applied membership has removed it. Empty.
+inline constexpr std::string_view kMetaRemoved = "mremoved";
+
 // i64: how many keys live.
 inline constexpr std::string_view kMetaKeys = "mkeys";
 

@@ -1,6 +1,5 @@
 #include "kvstore/server/membership_watch.h"
 
-#include "base/log.h"
 #include "base/planted.h"
 #include "raft/core/core.h"
 
@@ -8,9 +7,6 @@ namespace kvstore {
 namespace {
 
 constexpr base::Millis kCheckEvery{500};
-// How many checks in a row must find this member out: a removal that is not committed may be
-// undone.
-constexpr int kChecksToLeave = 4;
 
 }  // namespace
 
@@ -20,10 +16,24 @@ std::optional<Member> own_member(const Replica& replica) {
     return std::nullopt;
 }
 
+// A new member replays memberships from before its addition, so an earlier one must have had it.
+bool has_committed_own_removal(const Replica& replica) {
+    const raft::Log& log = replica.core().log();
+    const auto is_member_at = [&](raft::Index at) {
+        return log.config_at(at).find(replica.id()) != nullptr;
+    };
+    if (is_member_at(log.commit())) return false;
+    // The membership before the first entry only says whom to talk to.
+    for (std::optional at = std::max(log.base().index, raft::Index(1)); at && *at < log.commit();
+         at = log.next_config_after(*at))
+        if (is_member_at(*at)) return true;
+    return false;
+}
+
 MembershipWatch::MembershipWatch(Timers& timers, Replica& replica, Options options)
     : replica_(replica), options_(std::move(options)), timer_(timers.make_timer()) {
     replica_.on_members_change([this, alive = std::weak_ptr(publishing_)](const auto&) {
-        if (!alive.expired() && is_published_ && checks_out_ == 0) watch();
+        if (!alive.expired() && is_published_ && !is_removed_) watch();
     });
     watch();
 }
@@ -33,14 +43,11 @@ void MembershipWatch::watch() {
 }
 
 void MembershipWatch::check() {
+    is_removed_ = has_committed_own_removal(replica_);
+    if (is_removed_) return options_.on_removed();
     const auto own = own_member(replica_);
     if (own) publish(*own);
-    was_member_ = was_member_ || own;
-    checks_out_ = own || !was_member_ || replica_.is_leader() ? 0 : checks_out_ + 1;
-    if (own && is_published_) return;
-    if (checks_out_ != kChecksToLeave) return watch();
-    LOG_ERROR("store", "this member was removed from the cluster and is shutting down");
-    options_.on_removed();
+    if (!own || !is_published_) watch();
 }
 
 void MembershipWatch::publish(Member own) {

@@ -1,6 +1,6 @@
 #pragma once
 // MembershipWatch: gets this member's client URL into the log, and that it has run
-// (raft::Peer::started). It also notices when the member has been removed. Store loop.
+// (raft::Peer::started). It also notices when its log has committed its removal. Store loop.
 
 #include <functional>
 #include <optional>
@@ -13,6 +13,10 @@ namespace kvstore {
 
 // Nullopt when the membership does not have it.
 std::optional<Member> own_member(const Replica& replica);
+
+// Whether the member's own log shows that its removal has committed. A member that was away has no
+// such entry, and learns it from a peer (raft::TcpPeersOptions::on_removed).
+bool has_committed_own_removal(const Replica& replica);
 
 class MembershipWatch {
   public:
@@ -35,8 +39,7 @@ class MembershipWatch {
     // Callbacks, which may run after this is gone, hold it weakly.
     std::shared_ptr<bool> publishing_ = std::make_shared<bool>(false);
     bool is_published_ = false;
-    bool was_member_ = false;
-    int checks_out_ = 0;
+    bool is_removed_ = false;
 };
 
 }  // namespace kvstore

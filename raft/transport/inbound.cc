@@ -8,6 +8,10 @@ namespace raft {
 namespace {
 constexpr std::size_t kMaxHello = 1024;
 constexpr std::size_t kMaxAnswers = 1U << 20U;
+
+std::string pong(bool is_removed) {
+    return std::string(kProtocolVersion).append(is_removed ? kPongRemoved : "");
+}
 }  // namespace
 
 using Inbound = TcpPeers::Impl::Inbound;
@@ -87,6 +91,11 @@ base::Status Inbound::on_hello(std::string_view body) {
         return base::invalid_argument(
             fmt::format("cluster ID mismatch: the peer has {:x}, this member has {:x}",
                         hello->cluster_id, owner_->options.cluster_id));
+    // Another member may have had this address when the sender last heard from the cluster.
+    if (hello->to != owner_->options.id && owner_->is_removed(hello->from)) {
+        append_frame(&out_, FrameKind::kPong, pong(true));
+        return close_after_response();
+    }
     if (hello->to != owner_->options.id || hello->from == owner_->options.id)
         return base::invalid_argument(
             fmt::format("member ID mismatch: the peer expects {:x}, this member is {:x}", hello->to,
@@ -112,7 +121,14 @@ base::Status Inbound::on_hello(std::string_view body) {
     return {};
 }
 
+base::Status Inbound::close_after_response() {
+    greeted_ = is_closing_ = true;
+    transport_->close_when_flushed();
+    return {};
+}
+
 base::Status Inbound::on_frame(FrameKind kind, std::string_view body) {
+    if (is_closing_) return {};
     if (!greeted_) {
         if (kind != FrameKind::kHello)
             return base::invalid_argument("the first frame is not a handshake");
@@ -214,7 +230,7 @@ void Inbound::answer_snapshot(const base::Status& status) {
 
 void Inbound::answer_ping() {
     if (!transport_ || out_.size() > kMaxAnswers) return;
-    append_frame(&out_, FrameKind::kPong, kProtocolVersion);
+    append_frame(&out_, FrameKind::kPong, pong(owner_->is_removed(from_)));
     transport_->want_flush();
 }
 

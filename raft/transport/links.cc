@@ -198,6 +198,8 @@ void Link::on_pong(std::string_view version) {
     pings_ = true;
     unanswered_ = 0;
     works();
+    if (version.ends_with(kPongRemoved) && owner_->options.on_removed)
+        owner_->options.on_removed(peer_);
     if (is_express_ || !transport_) return;
     if (const auto began = std::exchange(pinged_, {}); began != base::SteadyTime()) {
         const auto took = std::chrono::steady_clock::now() - began;

@@ -44,6 +44,7 @@ struct TcpPeers::Impl : std::enable_shared_from_this<TcpPeers::Impl> {
     // The certificates, read again when the files have changed.
     std::shared_ptr<net::TlsContext> client_context(bool secure);
     void report_unreachable(NodeId peer);
+    bool is_removed(NodeId peer) const { return options.is_removed && options.is_removed(peer); }
     base::Result<net::Endpoint> endpoint(NodeId peer, std::size_t attempt, bool* secure) const;
     std::string hello(NodeId to, std::uint64_t stream, bool express = false) const;
     // Says why a connection from there was closed, but the same not all the time.
@@ -161,6 +162,7 @@ class TcpPeers::Impl::Inbound final : public net::TransportOwner,
     void answer_snapshot(const base::Status& status);
     void tell_taken(std::uint64_t chunks);
     void answer_ping();
+    base::Status close_after_response();
     // The stream that this connection carries; null once it is over.
     Receiving* stream() const;
     void end(std::string_view why);
@@ -172,6 +174,7 @@ class TcpPeers::Impl::Inbound final : public net::TransportOwner,
     base::Timer patience_;
     NodeId from_;
     bool greeted_ = false;
+    bool is_closing_ = false;  // it has its response; further frames are ignored
     std::uint64_t stream_ = 0;
     FrameReader reader_;
     std::string out_;

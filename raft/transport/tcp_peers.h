@@ -23,6 +23,7 @@
 // sent arrives any more: on a slow line an answer may take a minute. While it is down messages are
 // dropped; while it is slow they wait in a bounded queue whose oldest go first.
 
+#include <functional>
 #include <memory>
 #include <optional>
 #include <string>
@@ -49,6 +50,11 @@ struct TcpPeersOptions {
     base::Millis snapshot_patience = kDefaultDeadlines.snapshot;
     base::Millis dial = kDefaultDeadlines.dial;
     base::Millis stall = kDefaultDeadlines.stall;
+    // Optional. Whether the removal of a member has committed; false for one that is not known yet.
+    // Each response to that member's pings then says so.
+    std::function<bool(NodeId)> is_removed;
+    // Optional. Called for each such response, with the member that has sent it.
+    std::function<void(NodeId)> on_removed;
 };
 
 class TcpPeers final : public Peers {

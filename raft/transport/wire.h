@@ -35,6 +35,8 @@ enum class FrameKind : std::uint8_t {
 };
 // The body of a kPong. A peer whose kPong is empty knows neither Hello::express nor calls.
 inline constexpr std::string_view kProtocolVersion = "2";
+// Follows it in a kPong to a member whose removal has committed. Earlier releases ignore it.
+inline constexpr std::string_view kPongRemoved = " removed";
 inline constexpr std::size_t kFrameHeader = 9;
 // Larger than any append (an entry is at most 8 MiB) and any snapshot chunk.
 inline constexpr std::size_t kMaxFrame = 64U << 20U;

@@ -20,6 +20,7 @@
 #include "hosts/lifecycle/backup/uploader.h"
 #include "hosts/lifecycle/own_address.h"
 #include "hosts/lifecycle/self_restart.h"
+#include "kvstore/admin/data_directory.h"
 #include "kvstore/admin/etcd_directory.h"
 #include "kvstore/admin/find_identity.h"
 #include "kvstore/admin/member_id.h"
@@ -40,6 +41,7 @@
 #include "net/tls_session.h"
 #include "net/client.h"
 #include "net/grpc.h"
+#include "raft/core/core.h"
 
 namespace tools {
 
@@ -192,6 +194,11 @@ struct StoreRole::Impl {
             host_options.peers.server_tls = peer_port_tls(config);
             host_options.peers.client_tls = config.peer_files().client();
         }
+        host_options.peers.is_removed = [this](raft::NodeId id) {
+            // A cluster that was restored from a checkpoint may use a removed member's ID again.
+            return host->replica().core().config().find(id) == nullptr && machine->has_removed(id);
+        };
+        host_options.peers.on_removed = [this](raft::NodeId) { note_removal(); };
         TRY(host, kvstore::ReplicaHost::open(loop, std::move(host_options), *machine));
 
         kvstore::Node::Options node_options{config.store.settings};
@@ -206,10 +213,11 @@ struct StoreRole::Impl {
             leader_calls->ask(
                 leader, {std::move(path), std::move(message), std::move(token), std::move(done)});
         };
-        if (!kvstore::own_member(host->replica()) && !host->replica().members().empty())
-            return base::Error(base::Code::kFailedPrecondition,
-                               "this member was removed from the cluster; to add it again, run "
-                               "coxctl member add and start it with an empty --data-dir");
+        // An earlier release, or a crash, may have left no mark.
+        if (kvstore::has_committed_own_removal(host->replica())) {
+            TRY_VOID(mark_removed(config.store.data_dir, identity));
+            return check_not_removed(config.store.data_dir, identity);
+        }
         host->replica().on_storage_state([](const base::Status& state) {
             if (state)
                 LOG_INFO("store", "the disk accepts writes again");
@@ -223,6 +231,14 @@ struct StoreRole::Impl {
         repair.emplace(loop, *node,
                        SelfRepair::Options{config.store.data_dir, peers_file(config), restart_self});
         return listen(std::move(settings.service));
+    }
+
+    void note_removal() {
+        if (std::exchange(is_removed, true)) return;
+        LOG_ERROR("store", "this member was removed from the cluster and is shutting down");
+        if (const auto marked = mark_removed(config.store.data_dir, identity); !marked)
+            LOG_ERROR("store", "cannot record the removal: {}", marked.error().message);
+        if (on_removed) on_removed();
     }
 
     std::size_t max_request_bytes() const {
@@ -280,9 +296,8 @@ struct StoreRole::Impl {
         }
         membership.emplace(
             *kvstore::timers_of(loop), host->replica(),
-            kvstore::MembershipWatch::Options{config.name, client_url(config), [this] {
-                                                  if (on_removed) on_removed();
-                                              }});
+            kvstore::MembershipWatch::Options{config.name, client_url(config),
+                                              [this] { note_removal(); }});
         TRY_VOID(begin_snapshots());
         if (!config.host_dir.empty()) start_agent();
         return {};
@@ -453,6 +468,7 @@ struct StoreRole::Impl {
     Times times;
     std::optional<Clock::time_point> next_snapshot;
     std::function<void()> on_removed;
+    bool is_removed = false;
     std::optional<kvstore::RemoteClientOptions> etcd;  // if set, nothing else is started
     bool started = false;
 };
@@ -515,7 +531,11 @@ base::Task<etcdserverpb::MemberListResponse> StoreRole::members() {
 }
 
 void StoreRole::on_removed(std::function<void()> f) {
-    if (impl_->started) impl_->loop.run_and_wait([&] { impl_->on_removed = std::move(f); });
+    if (!impl_->started) return;
+    impl_->loop.run_and_wait([&] {
+        impl_->on_removed = std::move(f);
+        if (impl_->is_removed) impl_->on_removed();
+    });
 }
 
 NodeAgent* StoreRole::agent() {

@@ -25,8 +25,8 @@ class StoreRole {
     std::shared_ptr<kvstore::Client> client(base::Loop& home);
     // As this member knows them. For any loop.
     base::Task<etcdserverpb::MemberListResponse> members();
-    // Called once, on the store's loop, when the cluster has removed this member. To be set right
-    // after start().
+    // Called once, on the store's loop, when this member's removal has committed, even if that
+    // was before this call.
     void on_removed(std::function<void()> f);
     // Null unless coxctl manages this node. Valid until stop().
     NodeAgent* agent();
