@@ -18,7 +18,7 @@ raft_wire_lib = static_library('raft_wire', 'transport/wire.cc',
 raft_wire_dep = declare_dependency(link_with: raft_wire_lib, dependencies: [raft_core_dep])
 
 sources = files(
-  'transport/inbound.cc', 'transport/links.cc', 'transport/snapshot_stream.cc', 'transport/tcp_peers.cc')
+  'transport/inbound.cc', 'transport/inquiry.cc', 'transport/links.cc', 'transport/snapshot_stream.cc', 'transport/tcp_peers.cc')
 raft_transport_lib = static_library('raft_transport', joined ? run_command(join, sources, check: true).stdout().strip().split('\n') : sources,
   include_directories: inc_root, dependencies: [raft_wire_dep, net_dep])
 raft_transport_dep = declare_dependency(link_with: raft_transport_lib, dependencies: [raft_wire_dep, net_dep])

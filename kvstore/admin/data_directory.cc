@@ -5,6 +5,7 @@
 #include <cstdio>
 #include <filesystem>
 
+#include "base/check.h"
 #include "base/file.h"
 #include "base/log.h"
 #include "kvstore/backup/salvage.h"
@@ -136,6 +137,17 @@ base::Result<std::optional<Identity>> open_data_directory(const std::string& dir
 base::Status create_data_directory(const std::string& directory, const Identity& identity) {
     TRY_VOID(base::make_directories(directory, 0700));
     return base::write_file_atomic(directory + kNewIdentity, encode(identity), 0600);
+}
+
+base::Result<bool> is_first_start(const std::string& directory) {
+    TRY(const bool has_run, is_present(directory + kIdentity));
+    return !has_run;
+}
+
+base::Status replace_first_start(const std::string& directory, const Identity& identity) {
+    CHECK(identity.joined);
+    TRY_VOID(base::write_file_atomic(directory + kRepairIdentity, encode(identity), 0600));
+    return discard_if_requested(directory);
 }
 
 base::Status confirm_data_directory(const std::string& directory) {

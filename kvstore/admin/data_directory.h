@@ -26,6 +26,13 @@ base::Result<std::optional<Identity>> open_data_directory(const std::string& dir
 // Prepares a member's first start. Unless `identity.joined`, that start founds a cluster.
 base::Status create_data_directory(const std::string& directory, const Identity& identity);
 
+// Whether the member has never taken part in a cluster: confirm_data_directory() is still to come.
+base::Result<bool> is_first_start(const std::string& directory);
+
+// Deletes what such a member has written, and prepares a first start with `identity`, which must
+// have `joined`. Not while the member runs.
+base::Status replace_first_start(const std::string& directory, const Identity& identity);
+
 // Ends the first start. Call it once the log is durable. Does nothing after later starts.
 base::Status confirm_data_directory(const std::string& directory);
 

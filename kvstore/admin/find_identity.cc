@@ -13,6 +13,8 @@
 #include "kvstore/admin/member_id.h"
 #include "kvstore/admin/store_call.h"
 #include "kvstore/proto/rpc.pb.h"
+#include "kvstore/replica/member_codec.h"
+#include "raft/transport/inquiry.h"
 
 namespace tools {
 
@@ -23,6 +25,13 @@ namespace {
 constexpr auto kJoinPatience = std::chrono::seconds(30);
 constexpr auto kJoinPause = std::chrono::milliseconds(500);
 constexpr base::Millis kAskTimeout{3000};
+// A member that responds later is asked again while this one runs.
+constexpr base::Millis kInquiryTimeout{2000};
+
+base::Error not_a_member(const std::string& peer_url) {
+    return {base::Code::kFailedPrecondition, "the cluster has no member with the peer URL " +
+                                                 peer_url + "; add it with coxctl member add"};
+}
 
 base::Result<Identity> ask_cluster(const IdentityOptions& config) {
     Target target;
@@ -56,10 +65,7 @@ base::Result<Identity> ask_cluster(const IdentityOptions& config) {
         out.others.push_back(std::move(other));
     }
     std::erase_if(out.others, [&](const auto& m) { return m.id.value() == out.id; });
-    if (out.id == 0)
-        return base::Error(base::Code::kFailedPrecondition,
-                           "the cluster has no member with the peer URL " + own +
-                               "; add it with coxctl member add");
+    if (out.id == 0) return not_a_member(own);
     return out;
 }
 
@@ -86,6 +92,60 @@ Identity configured(const IdentityOptions& config) {
     std::sort(members.begin(), members.end());
     out.cluster = cluster_id(config.cluster_token, members);
     return out;
+}
+
+// A restore changes the cluster's ID, but derives the members' IDs from the token.
+bool has_own_token(const IdentityOptions& config, const Identity& founder,
+                   const raft::ClusterReport& report) {
+    const auto members = kvstore::to_members(report.membership.config);
+    return std::ranges::any_of(members, [&](const kvstore::Member& m) {
+        return report.cluster_id == founder.cluster ||
+               m.id.value() == member_id(config.cluster_token, m.name);
+    });
+}
+
+// The identity in the cluster that the peers in --initial-cluster already form. Nullopt if the
+// member may found one as `founder`, and an error if that cluster has no place for it.
+base::Result<std::optional<Identity>> ask_peers(const IdentityOptions& config,
+                                                const Identity& founder) {
+    raft::Inquiry inquiry{
+        founder.cluster, raft::NodeId(founder.id), {}, config.peer_tls, kInquiryTimeout};
+    std::string own_url = config.advertise_peer;
+    for (const auto& text : config.initial_cluster) {
+        const std::string url = text.substr(text.find('=') + 1);
+        if (text.starts_with(config.name + "="))
+            own_url = url;
+        else
+            inquiry.urls.push_back(url);
+    }
+    if (inquiry.urls.empty()) return std::optional<Identity>();
+    TRY(auto reports, raft::inquire(inquiry));
+    std::erase_if(reports, [&](const auto& r) { return !has_own_token(config, founder, r); });
+    if (reports.empty()) return std::optional<Identity>();
+    // A restored cluster replaces the one that the flags describe.
+    const auto& newest = *std::ranges::max_element(reports, {}, [&](const auto& r) {
+        return std::pair(r.cluster_id != founder.cluster, r.membership.commit);
+    });
+
+    Identity out{.cluster = newest.cluster_id,
+                 .others = kvstore::to_members(newest.membership.config),
+                 .joined = true};
+    const raft::Peer* same = newest.membership.config.find(raft::NodeId(founder.id));
+    if (out.cluster == founder.cluster && same != nullptr) {
+        if (!same->started) return std::optional<Identity>();
+        out.id = founder.id;
+    }
+    for (const kvstore::Member& m : out.others)
+        for (const auto& url : m.peer_urls)
+            if (out.id == 0 && (url == own_url || url == config.advertise_peer))
+                out.id = m.id.value();
+    if (out.id == 0) return not_a_member(own_url).with_context("--initial-cluster");
+    std::erase_if(out.others, [&](const auto& m) { return m.id.value() == out.id; });
+    return std::optional(std::move(out));
+}
+
+bool is_same_member(const Identity& a, const Identity& b) {
+    return a.cluster == b.cluster && a.id == b.id;
 }
 
 // At its first start, a host joins. At a later one, it has lost its data.
@@ -127,13 +187,34 @@ base::Result<Identity> first_identity(const IdentityOptions& config) {
 base::Result<Identity> find_identity(const IdentityOptions& config) {
     TRY(std::shared_ptr<const base::PlaceInUse> place, base::PlaceInUse::claim(config.data_dir));
     TRY(std::optional<Identity> identity, open_data_directory(config.data_dir));
-    if (!identity) {
+    const bool is_empty = !identity;
+    if (is_empty) {
         TRY(identity, first_identity(config));
+    }
+    TRY(const bool is_first, is_first_start(config.data_dir));
+    std::optional<Identity> found;
+    if (is_first && !identity->joined) {
+        TRY(found, ask_peers(config, *identity));
+    }
+    // An earlier start as the same member may have voted.
+    if (found && (is_empty || !is_same_member(*found, *identity))) {
+        LOG_WARN("store", "this member has no data, and joins its peers' cluster {:x}",
+                 found->cluster);
+        identity = std::move(found);
+        TRY_VOID(replace_first_start(config.data_dir, *identity));
+    } else if (is_empty) {
         TRY_VOID(create_data_directory(config.data_dir, *identity));
     }
     TRY_VOID(check_not_removed(config.data_dir, *identity));
     identity->place = std::move(place);
     return std::move(*identity);
+}
+
+bool has_founded_in_vain(const IdentityOptions& config, const Identity& founder) {
+    if (founder.joined || !is_first_start(config.data_dir).value_or(false)) return false;
+    const auto found = ask_peers(config, founder);
+    if (!found) return found.error().code == base::Code::kFailedPrecondition;
+    return *found && !is_same_member(**found, founder);
 }
 
 base::Status found_cluster(const IdentityOptions& config) {

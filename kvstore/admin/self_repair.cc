@@ -10,15 +10,23 @@ namespace tools {
 namespace {
 
 constexpr base::Millis kUpdateInterval{250};
+constexpr base::Millis kInquiryInterval{1000};
 
 }  // namespace
+
+bool has_history(const kvstore::Replica& replica) {
+    const raft::Log& log = replica.core().log();
+    // A restored log begins after entry 1.
+    return log.commit() > raft::Index(1) || log.base().index > raft::Index(0);
+}
 
 SelfRepair::SelfRepair(base::Loop& loop, kvstore::Node& node, Options options)
     : node_(node),
       options_(std::move(options)),
       hash_check_(*kvstore::timers_of(loop), node.machine(), node.replica(),
                   {.on_diverged = [this] { on_diverged(); }}),
-      timer_(loop) {
+      timer_(loop),
+      inquiry_timer_(loop) {
     node_.replica().on_diverged([this, alive = std::weak_ptr(alive_)] {
         if (!alive.expired()) on_diverged();
     });
@@ -30,6 +38,7 @@ SelfRepair::SelfRepair(base::Loop& loop, kvstore::Node& node, Options options)
         if (!alive.expired()) update_files();
     });
     update_soon();
+    ask_peers_soon();
     for (const std::string& file : diverged_snapshots(options_.data_dir)) {
         LOG_ERROR("store",
                   "{} holds data that differed from the cluster's, so the DIVERGED alarm is "
@@ -37,6 +46,22 @@ SelfRepair::SelfRepair(base::Loop& loop, kvstore::Node& node, Options options)
                   file);
         hash_check_.raise_alarm();
     }
+}
+
+void SelfRepair::ask_peers_soon() {
+    inquiry_timer_.after(kInquiryInterval, [this] {
+        if (has_history(node_.replica())) return;
+        auto is_in_vain = std::make_shared<bool>(false);
+        node_.machine().in_background(
+            kvstore::Lane::kLong,
+            [ask = options_.has_founded_in_vain, is_in_vain] { *is_in_vain = ask(); },
+            [this, alive = std::weak_ptr(alive_), is_in_vain] {
+                if (alive.expired()) return;
+                if (!*is_in_vain) return ask_peers_soon();
+                LOG_WARN("store", "restarting, because the peers already form a cluster");
+                options_.restart();
+            });
+    });
 }
 
 void SelfRepair::update_soon() {

@@ -87,6 +87,15 @@ void Inbound::on_data(std::string_view bytes) {
 base::Status Inbound::on_hello(std::string_view body) {
     const auto hello = decode_hello(body);
     if (!hello) return base::invalid_argument("malformed handshake");
+    if (hello->to == kNobody && owner_->options.membership) {
+        CommittedMembership membership = owner_->options.membership();
+        std::string response;
+        base::append_le(&response, owner_->options.cluster_id);
+        base::append_le(&response, membership.commit.value());
+        response += encode(ConfigEntry{{}, std::move(membership.config)});
+        append_frame(&out_, FrameKind::kMembership, response);
+        return close_after_response();
+    }
     if (hello->cluster_id != owner_->options.cluster_id)
         return base::invalid_argument(
             fmt::format("cluster ID mismatch: the peer has {:x}, this member has {:x}",

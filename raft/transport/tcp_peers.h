@@ -30,10 +30,16 @@
 
 #include "base/loop.h"
 #include "net/tls.h"
+#include "raft/core/config.h"
 #include "raft/core/timeouts.h"
 #include "raft/transport/peers.h"
 
 namespace raft {
+
+struct CommittedMembership {
+    Index commit;
+    Config config;  // in force at `commit`
+};
 
 struct TcpPeersOptions {
     std::uint64_t cluster_id = 0;
@@ -55,6 +61,8 @@ struct TcpPeersOptions {
     std::function<bool(NodeId)> is_removed;
     // Optional. Called for each such response, with the member that has sent it.
     std::function<void(NodeId)> on_removed;
+    // Optional. What this member tells one that has no data, and does not know its cluster yet.
+    std::function<CommittedMembership()> membership;
 };
 
 class TcpPeers final : public Peers {

@@ -281,7 +281,7 @@ base::Result<FrameHeader> parse_frame_header(std::string_view header) {
     out.length = base::load_le<std::uint32_t>(header.data());
     out.crc = base::load_le<std::uint32_t>(header.data() + 4);
     const auto kind = static_cast<std::uint8_t>(header[8]);
-    if (kind == 0 || kind > static_cast<std::uint8_t>(FrameKind::kPong))
+    if (kind == 0 || kind > static_cast<std::uint8_t>(FrameKind::kMembership))
         return base::invalid_argument("not a Coxswain peer protocol frame");
     out.kind = static_cast<FrameKind>(kind);
     if (out.length > kMaxFrame) return base::invalid_argument("frame too long");

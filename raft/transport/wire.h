@@ -32,6 +32,9 @@ enum class FrameKind : std::uint8_t {
     // nothing is asked, for the other side may be older than these two.
     kPing = 8,
     kPong = 9,
+    // The response to a Hello that is addressed to nobody, from any cluster: u64 cluster ID, u64
+    // commit index, and the ConfigEntry in force there. See raft/transport/inquiry.h.
+    kMembership = 10,
 };
 // The body of a kPong. A peer whose kPong is empty knows neither Hello::express nor calls.
 inline constexpr std::string_view kProtocolVersion = "2";

@@ -61,6 +61,10 @@ std::optional<net::ClientTls> member_client_tls(const Config& c) {
     return c.uses_tls(client_url(c)) ? std::optional(c.tls.client()) : std::nullopt;
 }
 
+std::optional<net::ClientTls> peer_client_tls(const Config& c) {
+    return c.uses_tls(c.store.listen_peer) ? std::optional(c.peer_files().client()) : std::nullopt;
+}
+
 IdentityOptions identity_options(const Config& c) {
     return {c.name,
             c.store.data_dir,
@@ -70,7 +74,8 @@ IdentityOptions identity_options(const Config& c) {
             c.store.join,
             c.store.join_user,
             member_client_tls(c),
-            peers_file(c)};
+            peers_file(c),
+            peer_client_tls(c)};
 }
 
 constexpr base::Millis kDrain{2000};
@@ -190,10 +195,14 @@ struct StoreRole::Impl {
         host_options.peers.id = host_options.replica.id;
         host_options.peers.listen_host = peer.host;
         host_options.peers.listen_port = peer.port;
-        if (config.uses_tls(config.store.listen_peer)) {
-            host_options.peers.server_tls = peer_port_tls(config);
-            host_options.peers.client_tls = config.peer_files().client();
-        }
+        host_options.peers.client_tls = peer_client_tls(config);
+        if (host_options.peers.client_tls) host_options.peers.server_tls = peer_port_tls(config);
+        host_options.peers.membership = [this]() -> raft::CommittedMembership {
+            // Otherwise, two founders whose flags differ could each join the other.
+            if (!has_history(host->replica())) return {};
+            const raft::Log& log = host->replica().core().log();
+            return {log.commit(), log.config_at(log.commit())};
+        };
         host_options.peers.is_removed = [this](raft::NodeId id) {
             // A cluster that was restored from a checkpoint may use a removed member's ID again.
             return host->replica().core().config().find(id) == nullptr && machine->has_removed(id);
@@ -228,8 +237,12 @@ struct StoreRole::Impl {
         check_own_url();
         node = std::make_unique<kvstore::Node>(loop, *machine, host->replica(),
                                                std::move(node_options));
+        auto is_in_vain = [options = identity_options(config), founder = identity] {
+            return has_founded_in_vain(options, founder);
+        };
         repair.emplace(loop, *node,
-                       SelfRepair::Options{config.store.data_dir, peers_file(config), restart_self});
+                       SelfRepair::Options{config.store.data_dir, peers_file(config), restart_self,
+                                           std::move(is_in_vain)});
         return listen(std::move(settings.service));
     }
 
