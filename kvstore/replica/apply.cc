@@ -145,6 +145,24 @@ void Replica::Impl::apply_aside(std::size_t i, const Proposals::One& proposal) {
         });
 }
 
+bool Replica::visit_committed(
+    raft::Index after, const std::function<void(raft::Position, std::string_view)>& visit) const {
+    const raft::Log& log = impl_->core->log();
+    if (after < log.base().index) return false;
+    while (after < log.commit()) {
+        for (const raft::Entry& entry : log.slice(after + 1, log.commit(), kBatchBytes)) {
+            after = entry.index;
+            if (entry.type == raft::EntryType::kConfig || !entry.payload) continue;
+            Proposals::for_each(entry.data(),
+                                [&](raft::NodeId, std::uint64_t, std::string_view bytes) {
+                                    visit({entry.index, entry.term}, bytes);
+                                    return true;
+                                });
+        }
+    }
+    return true;
+}
+
 void Replica::Impl::serve_reads() {
     if (reads.size() == 0) return;
     const raft::Index applied = machine.applied().index;

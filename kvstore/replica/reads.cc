@@ -1,15 +1,12 @@
 #include "kvstore/replica/reads.h"
 
-#include <algorithm>
-#include <iterator>
-
 #include "base/planted.h"
 
 namespace kvstore {
 
-void Reads::add(base::Millis deadline, Callback done) {
+void Reads::add(base::Millis deadline, Callback done, bool awaits_apply) {
     ++live_;
-    unasked_.push_back({deadline, std::move(done)});
+    unasked_.push_back({deadline, std::move(done), awaits_apply});
 }
 
 std::uint64_t Reads::next_context(base::Millis now, base::Millis patience) {
@@ -25,7 +22,8 @@ void Reads::answered(std::uint64_t context, raft::Index index) {
     if (context > last_context_) return;  // of an earlier process
     if (context < last_context_ && base::planted(base::PlantedBug::kReadStartsOver)) return;
     for (; !asked_.empty() && asked_.begin()->first <= context; asked_.erase(asked_.begin()))
-        std::ranges::move(asked_.begin()->second, std::back_inserter(confirmed_[index]));
+        for (Waiting& w : asked_.begin()->second)
+            confirmed_[w.awaits_apply ? index : raft::Index(0)].push_back(std::move(w));
 }
 
 std::vector<Reads::Callback> Reads::take_ready(raft::Index applied) {

@@ -18,7 +18,8 @@ class Reads {
 
     explicit Reads(std::uint64_t first_context) : last_context_(first_context) {}
 
-    void add(base::Millis deadline, Callback done);
+    // Without `awaits_apply`, it is ready as soon as the leader has answered.
+    void add(base::Millis deadline, Callback done, bool awaits_apply = true);
     std::size_t size() const { return live_; }
 
     // The context to request an index for, if there are new reads, or if the latest request has
@@ -37,6 +38,7 @@ class Reads {
     struct Waiting {
         base::Millis deadline{0};
         Callback done;
+        bool awaits_apply = true;
     };
     static void expire(std::deque<Waiting>* reads, base::Millis now, std::vector<Callback>* out);
 

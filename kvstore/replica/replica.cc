@@ -283,13 +283,13 @@ void Replica::Impl::propose(std::string payload, bool alone, ProposeCallback don
     schedule_flush();
 }
 
-void Replica::Impl::read_index(ReadCallback done) {
+void Replica::Impl::read_index(ReadCallback done, bool awaits_apply) {
     const auto refuse = [&](base::Error error) {
         later([done = std::move(done), error = std::move(error)]() mutable { done(error); });
     };
     if (stopping) return refuse(errors::stopped());
     if (reads.size() >= options.max_pending_requests) return refuse(errors::too_many_requests());
-    reads.add(request_deadline(), std::move(done));
+    reads.add(request_deadline(), std::move(done), awaits_apply);
     schedule_flush();
 }
 
@@ -412,6 +412,17 @@ void Replica::propose(std::string payload, ProposeCallback done, bool alone) {
 }
 void Replica::read_index(ReadCallback done) {
     impl_->read_index(std::move(done));
+}
+void Replica::confirm_leadership(DoneCallback done) {
+    auto confirmed = [impl = impl_.get(), asked_in = is_leader() ? term() : Term(0),
+                      d = std::move(done)](base::Result<Index> index) mutable {
+        if (!index) return d(index.error());
+        // Otherwise, the answer may be another leader's.
+        if (!impl->core->is_leader() || impl->core->term() != asked_in)
+            return d(errors::leader_changed());
+        d({});
+    };
+    impl_->read_index(std::move(confirmed), false);
 }
 NodeId Replica::id() const {
     return impl_->options.id;

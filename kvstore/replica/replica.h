@@ -127,6 +127,14 @@ class Replica {
     // Linearizable reads: `done` runs once this member's state includes everything that was
     // acknowledged anywhere before the call. On any member. Batched.
     void read_index(ReadCallback done);
+    // OK once it is certain that this member still led after the call, and still in its present
+    // term. Everything that was acknowledged before the call is then committed here, but perhaps
+    // not applied. Batched with the reads. Unavailable on a member that does not lead.
+    void confirm_leadership(DoneCallback done);
+    // Shows each proposal of the committed entries after `after`, in order. False, and nothing is
+    // shown, if the log no longer has them all.
+    bool visit_committed(raft::Index after,
+                         const std::function<void(raft::Position, std::string_view)>& visit) const;
 
     // Sends a small request to the on_call() handler of the leader, which runs it at most once.
     // Requires leader_takes_calls(). Unavailable if the connection breaks, or, if `is_repeatable`,

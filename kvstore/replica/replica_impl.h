@@ -95,7 +95,7 @@ struct Replica::Impl final : raft::PeerHandler {
 
     // --- requests (replica.cc)
     void propose(std::string payload, bool alone, ProposeCallback done);
-    void read_index(ReadCallback done);
+    void read_index(ReadCallback done, bool awaits_apply = true);
     void transfer_leadership(raft::NodeId target, DoneCallback done);
     void change_membership(const std::vector<MembershipChange>& list, MembersCallback done);
     void try_change(std::uint64_t sequence);
