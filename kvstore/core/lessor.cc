@@ -6,8 +6,6 @@
 
 namespace kvstore {
 namespace {
-// At most this many leases may end in any one second after a change of leader.
-constexpr std::int64_t kSpreadPerSecond = 1000;
 constexpr std::int64_t kNever = INT64_MAX;
 }  // namespace
 
@@ -21,8 +19,7 @@ void Lessor::schedule_checkpoint(std::int64_t id, Lease& lease, std::int64_t now
     checkpoints_.erase({lease.checkpoint_ms, id});
     lease.checkpoint_ms = 0;
     if (!primary_ || checkpoint_interval_ms_ <= 0) return;
-    // Whole seconds: what a promotion spreads does not count.
-    if ((lease.deadline_ms - now_ms) / 1000 * 1000 <= checkpoint_interval_ms_) return;
+    if (lease.deadline_ms - now_ms <= checkpoint_interval_ms_) return;
     lease.checkpoint_ms = now_ms + checkpoint_interval_ms_;
     checkpoints_.insert({lease.checkpoint_ms, id});
 }
@@ -31,12 +28,11 @@ void Lessor::promote(std::int64_t now_ms) {
     primary_ = true;
     order_.clear();
     checkpoints_.clear();
-    std::int64_t n = 0;
     for (auto& [id, lease] : leases_) {
         const std::int64_t left =
             lease.remaining_seconds > 0 ? lease.remaining_seconds : lease.ttl_seconds;
         if (!base::planted(base::PlantedBug::kLeaseNotExtended))
-            lease.deadline_ms = now_ms + left * 1000 + n++ * 1000 / kSpreadPerSecond;
+            lease.deadline_ms = now_ms + left * 1000;
         lease.settled = taken_;  // what an earlier term noted is void
         schedule(id, lease, lease.deadline_ms);
         schedule_checkpoint(id, lease, now_ms);

@@ -2,8 +2,7 @@
 // Lessor: when leases expire. Which leases exist is replicated state (MvccStore); their deadlines
 // are the leader's alone, kept here against a clock that the caller reads. Pure: times are
 // milliseconds of any monotonic clock. A member that becomes leader starts every lease anew, so
-// that none expires for the lack of a leader, and spreads their ends, so that thousands do not end
-// in one instant.
+// that none expires for the lack of a leader.
 //
 // Checkpoints: every so often a leader has what is left of a long lease that was not renewed noted
 // in the replicated state, so that the next leader goes on from there and the lease does not live

@@ -40,13 +40,13 @@ TEST(Lessor, DeferredLeasesKeepTheirOrderUntilTheyAreRegrantedOrExtended) {
     EXPECT_FALSE(lessor.take_deferred(30'000));
 }
 
-TEST(Lessor, ManyLeasesAreSpreadAfterAPromotion) {
+TEST(Lessor, APromotionGivesEachLeaseItsOwnTimeHoweverManyThereAre) {
     Lessor lessor;
     for (int i = 0; i < 5000; ++i)
         lessor.grant(i, 10, 0);
     lessor.promote(0);
-    EXPECT_LE(lessor.take_expired(11'000, 100000).size(), 1001U);
-    EXPECT_GE(lessor.take_expired(14'000, 100000).size(), 2000U);
+    EXPECT_TRUE(lessor.take_expired(9'999, 100000).empty());
+    EXPECT_EQ(lessor.take_expired(10'000, 100000).size(), 5000U);
 }
 
 using Checkpoints = std::vector<Lessor::Checkpoint>;
@@ -77,7 +77,7 @@ TEST(Lessor, TheNextPrimaryGoesOnFromTheCheckpoint) {
     lessor.checkpoint(7, 200);  // unknown: nothing
     lessor.promote(1'000'000);
     EXPECT_EQ(lessor.remaining_ms(1, 1'000'000), 200'000);
-    EXPECT_EQ(lessor.remaining_ms(2, 1'000'000), 30'001);  // spread
+    EXPECT_EQ(lessor.remaining_ms(2, 1'000'000), 30'000);
     EXPECT_EQ(lessor.by_end(), (std::vector<std::int64_t>{2, 1}));
     EXPECT_EQ(lessor.take_expired(1'031'000, 10), std::vector<std::int64_t>{2});
 }
