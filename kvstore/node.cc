@@ -9,6 +9,7 @@
 #include "kvstore/mvcc/range_reader.h"
 #include "kvstore/node_calls.h"
 #include "kvstore/operation_times.h"
+#include "kvstore/renewals.h"
 
 namespace kvstore {
 
@@ -87,6 +88,8 @@ Node::Node(std::unique_ptr<Timers> timers, Machine& machine, Replica& replica, O
       compactor_(options_.auto_compaction),
       alive_(std::make_shared<bool>(true)) {
     if (options_.ask_leader) options_.ask_leader = as_member(*this, std::move(options_.ask_leader));
+    renewals_ = std::make_unique<Renewals>(*timers_, machine_, replica_,
+                                           std::bind_front(&Node::forward, this));
     machine_.lessor().set_checkpoint_interval(options_.lease_checkpoint_seconds * 1000);
     replica_.on_role([this, alive = alive_](bool leader, raft::Term term) {
         if (!*alive) return;
@@ -115,6 +118,7 @@ Node::Node(std::unique_ptr<Timers> timers, Machine& machine, Replica& replica, O
 Node::~Node() {
     machine_.hub().wants_pump = nullptr;
     *alive_ = false;
+    renewals_.reset();
 }
 
 void Node::fill_header(pb::ResponseHeader* header) const {
@@ -326,7 +330,7 @@ void Node::pump() {
 void Node::plan_tick() {
     const std::int64_t now = machine_.now_ms();
     const bool is_awaited = replica_.leader() == raft::kNobody || !ask_again_.empty() ||
-                            !ending_.empty() || machine_.hub().behind() > 0 ||
+                            machine_.hub().behind() > 0 ||
                             machine_.lessor().has_work_by(now + kIdleTick.count());
     const base::Millis delay = is_awaited ? kLeaseTick : kIdleTick;
     if (tick_due_ms_ <= now + delay.count()) return;
@@ -350,7 +354,6 @@ void Node::tick() {
     if (machine_.store().scrubbing() && !scrubs_later_) scrub();
     for (auto& ask : std::exchange(ask_again_, {}))
         ask();
-    answer_ending();
     if (!leads_with_leases()) return;
     revoke_expired();
     checkpoint_leases();

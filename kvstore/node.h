@@ -31,6 +31,7 @@ class MembersChangeResponse;
 namespace kvstore {
 
 class RangeReader;
+class Renewals;
 
 template <class T>
 using Done = base::UniqueFunction<void(base::Result<T>)>;
@@ -95,7 +96,8 @@ class Node {
                      Done<etcdserverpb::LeaseGrantResponse> done, Caller caller = {});
     void lease_revoke(etcdserverpb::LeaseRevokeRequest request,
                       Done<etcdserverpb::LeaseRevokeResponse> done, Caller caller = {});
-    // An unknown or expired lease answers TTL 0, not an error.
+    // An unknown lease answers TTL 0, not an error, and so does an expired one once it is revoked.
+    // Renewals that are made together complete in any order (kvstore/renewals.h).
     void lease_keep_alive(std::int64_t id, Done<etcdserverpb::LeaseKeepAliveResponse> done,
                           Caller caller = {});
     void lease_time_to_live(etcdserverpb::LeaseTimeToLiveRequest request,
@@ -169,9 +171,9 @@ class Node {
         std::uint64_t reads_failed = 0;     // no leader confirmed the read in time
         std::uint64_t reads_slow = 0;       // one did after more than half a second, or none
         std::uint64_t heartbeats_late = 0;  // as the leader, for the loop was busy
-        std::uint64_t leases_renewed = 0;
     };
     const Counters& counters() const { return counters_; }
+    std::uint64_t leases_renewed() const;
     const Options& options() const { return options_; }
     // How large the database may become: as the option says, or as the disk lets it.
     std::int64_t quota_bytes() const;
@@ -217,12 +219,7 @@ class Node {
     void change_members(const std::vector<MembershipChange>& changes,
                         std::function<base::Status()> check, Done<T> done);
     void revoke_expired();
-    etcdserverpb::LeaseKeepAliveResponse renewed(std::int64_t id, std::int64_t ttl) const;
-    // Renewals that came when a lease had run out: once it is revoked, or another member leads.
-    void answer_ending();
     void checkpoint_leases();
-    void renew_lease(std::int64_t id, int attempts,
-                     Done<etcdserverpb::LeaseKeepAliveResponse> done);
     // What only a leader can answer, and may be asked twice: again at each tick while leaders fail,
     // up to `until` by now_ms().
     template <class T>
@@ -262,7 +259,7 @@ class Node {
     bool changes_members_ = false;
     bool leaving_ = false;
     std::vector<Done<etcdserverpb::DefragmentResponse>> defragmenting_;
-    std::vector<std::pair<std::int64_t, Done<etcdserverpb::LeaseKeepAliveResponse>>> ending_;
+    std::unique_ptr<Renewals> renewals_;
     std::vector<base::UniqueFunction<void()>> ask_again_;
     bool pumping_ = false;
     bool scrubs_later_ = false;

@@ -3,6 +3,7 @@
 
 #include "kvstore/node_calls.h"
 #include "kvstore/proto/members.pb.h"
+#include "kvstore/renewals.h"
 #include "raft/core/core.h"
 
 namespace kvstore {
@@ -50,6 +51,7 @@ void Node::serve_forwarded(std::string_view request, Done<std::string> respond) 
     const auto run = [&](auto method) {
         run_forwarded(*this, method, request, std::move(respond));
     };
+    if (path == Renewals::kBatchPath) return renewals_->serve(request, std::move(respond));
     if (path == "/etcdserverpb.Lease/LeaseKeepAlive") return run(&Node::keep_alive);
     if (path == "/etcdserverpb.Lease/LeaseTimeToLive") return run(&Node::lease_time_to_live);
     if (path == "/etcdserverpb.Cluster/MemberAdd") return run(&Node::member_add);

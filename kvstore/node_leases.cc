@@ -6,6 +6,7 @@
 #include "base/random.h"
 #include "kvstore/auth/checks.h"
 #include "kvstore/node_calls.h"
+#include "kvstore/renewals.h"
 
 namespace kvstore {
 
@@ -18,9 +19,6 @@ constexpr std::size_t kRevokesPerTick = 100;
 constexpr std::size_t kExpiredKeysPerTick = 1000;
 constexpr std::size_t kFewKeys = 10;
 constexpr std::size_t kCheckpointsPerTick = 1000;
-// A checkpoint may come between a clearing and the renewal, but the next one only an interval
-// later.
-constexpr int kClearings = 3;
 }  // namespace
 
 void Node::lease_grant(pb::LeaseGrantRequest request, Done<pb::LeaseGrantResponse> done,
@@ -45,10 +43,17 @@ void Node::lease_keep_alive(std::int64_t id, Done<pb::LeaseKeepAliveResponse> do
     if (auto may = auth::may_renew(machine_.auth(), machine_.store(), caller, id); !may)
         return done(may.error());
     auto ask = [this, id](Done<pb::LeaseKeepAliveResponse> d) {
-        if (leads_with_leases()) return renew_lease(id, kClearings, std::move(d));
-        pb::LeaseKeepAliveRequest request;
-        request.set_id(id);
-        ask_leader("/etcdserverpb.Lease/LeaseKeepAlive", request, std::move(d));
+        renewals_->renew(id, [this, alive = alive_, id,
+                              d2 = std::move(d)](base::Result<Renewals::Renewed> renewed) mutable {
+            if (!renewed) return d2(renewed.error());
+            if (!*alive) return d2(errors::stopped());
+            pb::LeaseKeepAliveResponse response;
+            response.mutable_header()->set_revision(renewed->revision);
+            fill_header(response.mutable_header());
+            response.set_id(id);
+            response.set_ttl(renewed->ttl_seconds);
+            d2(std::move(response));
+        });
     };
     until_answered<pb::LeaseKeepAliveResponse>(
         ask, machine_.now_ms() + replica_.request_timeout().count(), std::move(done));
@@ -71,55 +76,8 @@ void Node::until_answered(std::function<void(Done<T>)> ask, std::int64_t until, 
     ask(std::move(answered));
 }
 
-void Node::renew_lease(std::int64_t id, int attempts, Done<pb::LeaseKeepAliveResponse> done) {
-    if (machine_.lessor().needs_clearing(id)) {
-        // The next leader must not go on from a checkpoint that is older than what is answered
-        // here.
-        if (attempts == 0) return done(errors::too_many_requests());
-        Command command;
-        auto* point = command.mutable_lease_checkpoint()->add_checkpoints();
-        point->set_id(id);
-        command.set_only_in_term(lease_term_.value());
-        auto cleared = [this, id, attempts, mark = machine_.lessor().mark(), d = std::move(done)](
-                           base::Result<pb::LeaseCheckpointResponse> response) mutable {
-            if (!response) return d(response.error());
-            machine_.lessor().settle(id, mark);
-            renew_lease(id, attempts - 1, std::move(d));
-        };
-        return propose<pb::LeaseCheckpointResponse>(std::move(command), std::move(cleared));
-    }
-    // Not through the log, but only a confirmed leader may promise time (etcd #15247).
-    after_read_index([this, id, attempts, d = std::move(done)](base::Status ready) mutable {
-        if (!ready) return d(ready.error());
-        if (machine_.lessor().needs_clearing(id)) return renew_lease(id, attempts, std::move(d));
-        const auto ttl = machine_.lessor().renew(id, machine_.now_ms());
-        if (!ttl && machine_.store().lease_exists(id)) {
-            // Its keys are still there, and another leader would give it all of its time again.
-            ending_.emplace_back(id, std::move(d));
-            return plan_tick();
-        }
-        if (ttl) ++counters_.leases_renewed;
-        d(renewed(id, ttl.value_or(0)));
-    });
-}
-
-pb::LeaseKeepAliveResponse Node::renewed(std::int64_t id, std::int64_t ttl) const {
-    pb::LeaseKeepAliveResponse response;
-    fill_header(response.mutable_header());
-    response.set_id(id);
-    response.set_ttl(ttl);
-    return response;
-}
-
-void Node::answer_ending() {
-    for (auto& [id, done] : std::exchange(ending_, {})) {
-        if (!machine_.store().lease_exists(id))
-            done(renewed(id, 0));
-        else if (leads_with_leases())
-            ending_.emplace_back(id, std::move(done));
-        else
-            lease_keep_alive(id, std::move(done));
-    }
+std::uint64_t Node::leases_renewed() const {
+    return renewals_->acknowledged();
 }
 
 void Node::lease_time_to_live(pb::LeaseTimeToLiveRequest request,
@@ -196,8 +154,7 @@ void Node::revoke_expired() {
             command.set_only_in_term(lease_term_.value());
         propose<pb::LeaseRevokeResponse>(
             std::move(command),
-            [this, alive = alive_, id](base::Result<pb::LeaseRevokeResponse> revoked) {
-                if (*alive) answer_ending();
+            [id](base::Result<pb::LeaseRevokeResponse> revoked) {
                 if (!revoked && revoked.error().code != base::Code::kNotFound)
                     LOG_DEBUG("kvstore", "cannot revoke expired lease {} yet: {}", id,
                               revoked.error().message);
@@ -206,6 +163,8 @@ void Node::revoke_expired() {
 }
 
 void Node::checkpoint_leases() {
+    // The response to a renewal would wait until the checkpoint is applied.
+    if (machine_.busy()) return;
     const auto due = machine_.lessor().take_checkpoints(machine_.now_ms(), kCheckpointsPerTick);
     if (due.empty()) return;
     Command command;

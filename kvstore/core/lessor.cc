@@ -65,10 +65,10 @@ void Lessor::settle(std::int64_t id, std::uint64_t mark) {
     if (it != leases_.end()) it->second.settled = std::max(it->second.settled, mark);
 }
 
-bool Lessor::needs_clearing(std::int64_t id) const {
+bool Lessor::needs_clearing(std::int64_t id, std::optional<std::int64_t> committed) const {
     const auto it = leases_.find(id);
-    return it != leases_.end() &&
-           (it->second.remaining_seconds > 0 || it->second.taken > it->second.settled);
+    return it != leases_.end() && (committed.value_or(it->second.remaining_seconds) > 0 ||
+                                   it->second.taken > it->second.settled);
 }
 
 void Lessor::revoke(std::int64_t id) {

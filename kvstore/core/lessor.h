@@ -43,7 +43,8 @@ class Lessor {
     // The checkpoint is a part of the replicated state now.
     void checkpoint(std::int64_t id, std::int64_t remaining_seconds);
     // A checkpoint of it is noted or on its way: one of 0 has to be replicated before a renewal.
-    bool needs_clearing(std::int64_t id) const;
+    // `committed`: the remaining seconds of a checkpoint that is committed but not yet applied.
+    bool needs_clearing(std::int64_t id, std::optional<std::int64_t> committed = {}) const;
     // What take_checkpoints() has answered up to now.
     std::uint64_t mark() const { return taken_; }
     // None of the lease's checkpoints up to the mark is on its way any more: they were replicated,

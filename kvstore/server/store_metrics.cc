@@ -153,7 +153,7 @@ void StoreMetrics::refresh() {
     v.pending.set(node_.counters().proposals_pending);
     v.failed.advance_to(node_.counters().proposals_failed);
     v.reads_failed.advance_to(node_.counters().reads_failed);
-    v.renewed.advance_to(node_.counters().leases_renewed);
+    v.renewed.advance_to(node_.leases_renewed());
     v.reads_slow.advance_to(node_.counters().reads_slow);
     v.heartbeats_late.advance_to(node_.counters().heartbeats_late);
     const raft::Core& core = replica.core();

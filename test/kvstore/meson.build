@@ -11,6 +11,9 @@ sources = files(
 kvstore_server_test = executable('kvstore_server_test', joined ? run_command(join, sources, check: true).stdout().strip().split('\n') : sources,
   dependencies: [kv_server_dep, kv_node_dep, kv_host_dep, dep_gtest])
 test('kvstore_server', kvstore_server_test, suite: 'unit', protocol: 'gtest', timeout: 180)
+kvstore_renewals_test = executable('kvstore_renewals_test', 'renewals_test.cc', files('../sim/sim_disk.cc', '../sim/sim_net.cc', '../sim/world.cc'),
+  dependencies: [kv_node_dep, raft_wire_dep, dep_gtest])
+test('kvstore_renewals', kvstore_renewals_test, suite: 'unit', protocol: 'gtest', timeout: 180)
 kvstore_backup_test = executable('kvstore_backup_test', 'backup_test.cc', 'checkpoint_test.cc', dependencies: [kv_restore_dep, dep_gtest])
 test('kvstore_backup', kvstore_backup_test, suite: 'unit', protocol: 'gtest', timeout: 180)
 subdir('replica')
