@@ -356,6 +356,7 @@ void Node::tick() {
         ask();
     if (!leads_with_leases()) return;
     revoke_expired();
+    revoke_deferred();
     checkpoint_leases();
 }
 

@@ -218,7 +218,12 @@ class Node {
     template <class T>
     void change_members(const std::vector<MembershipChange>& changes,
                         std::function<base::Status()> check, Done<T> done);
+    // Expired leases with few keys, as fast as the log takes them. It defers the others.
     void revoke_expired();
+    void revoke_expired_soon();
+    // One tick's share of the deferred leases.
+    void revoke_deferred();
+    void propose_expiry(std::int64_t id);
     void checkpoint_leases();
     // What only a leader can answer, and may be asked twice: again at each tick while leaders fail,
     // up to `until` by now_ms().
@@ -260,6 +265,8 @@ class Node {
     bool leaving_ = false;
     std::vector<Done<etcdserverpb::DefragmentResponse>> defragmenting_;
     std::unique_ptr<Renewals> renewals_;
+    std::size_t expiries_pending_ = 0;
+    bool revokes_soon_ = false;
     std::vector<base::UniqueFunction<void()>> ask_again_;
     bool pumping_ = false;
     bool scrubs_later_ = false;

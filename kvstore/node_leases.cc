@@ -13,7 +13,8 @@ namespace kvstore {
 namespace pb = etcdserverpb;
 
 namespace {
-constexpr std::size_t kRevokesPerTick = 100;
+// A write waits behind at most so many revocations.
+constexpr std::size_t kMaxExpiriesPending = 1000;
 // After a leader change, the leases of a whole checkpoint interval expire together. Deleting all
 // their keys at once would block the loop. Those with few keys, such as locks, do not wait.
 constexpr std::size_t kExpiredKeysPerTick = 1000;
@@ -128,38 +129,55 @@ void Node::lease_leases(Done<pb::LeaseLeasesResponse> done, Caller caller) {
     done(std::move(response));
 }
 
-// The expired leases to revoke in this tick.
-static std::vector<std::int64_t> take_leases_to_revoke(Machine& machine) {
-    std::vector<std::int64_t> out;
-    for (const auto id : machine.lessor().take_expired(machine.now_ms(), kRevokesPerTick)) {
-        if (machine.store().lease_keys(id, kFewKeys).size() < kFewKeys)
-            out.push_back(id);
+void Node::revoke_expired() {
+    if (expiries_pending_ >= kMaxExpiriesPending) return;
+    const std::size_t room = kMaxExpiriesPending - expiries_pending_;
+    const auto expired = machine_.lessor().take_expired(machine_.now_ms(), room);
+    for (const auto id : expired) {
+        if (machine_.store().lease_keys(id, kFewKeys).size() < kFewKeys)
+            propose_expiry(id);
         else
-            machine.lessor().defer(id);
+            machine_.lessor().defer(id);
     }
-    for (std::size_t keys = 0; keys < kExpiredKeysPerTick;) {
-        const auto id = machine.lessor().take_deferred(machine.now_ms());
-        if (!id) break;
-        keys += machine.store().lease_keys(*id, kExpiredKeysPerTick).size();
-        out.push_back(*id);
-    }
-    return out;
+    if (expired.size() == room) revoke_expired_soon();
 }
 
-void Node::revoke_expired() {
-    for (const auto id : take_leases_to_revoke(machine_)) {
-        Command command;
-        command.mutable_lease_revoke()->set_id(id);
-        if (!base::planted(base::PlantedBug::kStalledLeaderRevokes))
-            command.set_only_in_term(lease_term_.value());
-        propose<pb::LeaseRevokeResponse>(
-            std::move(command),
-            [id](base::Result<pb::LeaseRevokeResponse> revoked) {
-                if (!revoked && revoked.error().code != base::Code::kNotFound)
-                    LOG_DEBUG("kvstore", "cannot revoke expired lease {} yet: {}", id,
-                              revoked.error().message);
-            });
+void Node::revoke_expired_soon() {
+    if (std::exchange(revokes_soon_, true)) return;
+    timers_->post([this, alive = alive_] {
+        if (!*alive) return;
+        revokes_soon_ = false;
+        revoke_expired();
+    });
+}
+
+void Node::revoke_deferred() {
+    // They may take half of the room, so that they never keep a lock waiting for its turn.
+    for (std::size_t keys = 0;
+         keys < kExpiredKeysPerTick && expiries_pending_ < kMaxExpiriesPending / 2;) {
+        const auto id = machine_.lessor().take_deferred(machine_.now_ms());
+        if (!id) break;
+        keys += machine_.store().lease_keys(*id, kExpiredKeysPerTick).size();
+        propose_expiry(*id);
     }
+}
+
+void Node::propose_expiry(std::int64_t id) {
+    Command command;
+    command.mutable_lease_revoke()->set_id(id);
+    if (!base::planted(base::PlantedBug::kStalledLeaderRevokes))
+        command.set_only_in_term(lease_term_.value());
+    ++expiries_pending_;
+    propose<pb::LeaseRevokeResponse>(
+        std::move(command),
+        [this, alive = alive_, id](base::Result<pb::LeaseRevokeResponse> revoked) {
+            if (!*alive) return;
+            --expiries_pending_;
+            revoke_expired_soon();
+            if (!revoked && revoked.error().code != base::Code::kNotFound)
+                LOG_DEBUG("kvstore", "cannot revoke expired lease {} yet: {}", id,
+                          revoked.error().message);
+        });
 }
 
 void Node::checkpoint_leases() {

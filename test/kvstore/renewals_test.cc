@@ -321,5 +321,21 @@ TEST_F(LeaseRenewal, AnEarlierReleaseGetsAThousandCallsAtATime) {
     EXPECT_EQ(std::ranges::count(ttls_, 60), 2500);
 }
 
+TEST_F(LeaseRenewal, ALockOutlivesAFailoverByItsTtlBesideThousandsThatExpireWithIt) {
+    grant(1, 3000, 4);
+    grant(kLock, kLock, 4);
+    pb::PutRequest put;
+    put.set_key("lock");
+    put.set_lease(kLock);
+    leader_->node->put(put, [](auto) {});
+    run(200 * kMilli);
+    cut_off(*leader_);
+    await_leader();
+    run(4 * kSecond);
+    EXPECT_TRUE(leader_->has_lease(kLock));
+    run(kSecond);
+    EXPECT_FALSE(leader_->has_lease(kLock));
+}
+
 }  // namespace
 }  // namespace kvstore
