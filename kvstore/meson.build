@@ -48,7 +48,7 @@ sources = files(
   'server/auth_service.cc', 'server/cluster_service.cc', 'server/election_service.cc', 'server/etcd_service.cc',
   'server/gate.cc', 'server/grpc_metrics.cc', 'server/health_checks.cc', 'server/health_service.cc', 'server/http_paths.cc', 'server/json_codec.cc',
   'server/browser_guard.cc',
-  'server/json_gateway.cc', 'server/jwt.cc', 'server/leader_calls.cc', 'server/lock_service.cc', 'server/maintenance_service.cc',
+  'server/json_gateway.cc', 'server/jwt.cc', 'server/keep_alive_service.cc', 'server/leader_calls.cc', 'server/lock_service.cc', 'server/maintenance_service.cc',
   'server/range_stream.cc', 'server/store_metrics.cc', 'server/waiting.cc', 'server/watch_service.cc')
 kv_server_lib = static_library('kvstore_server', joined ? run_command(join, sources, check: true).stdout().strip().split('\n') : sources,
   cpp_pch: 'server/pch/server_pch.h',

@@ -53,32 +53,6 @@ void range(Node& node, std::shared_ptr<net::GrpcCall> call, pb::RangeRequest req
     node.range_encoded(std::move(request), std::move(done), std::move(caller));
 }
 
-// For each renewal anew who asks: tokens expire, and roles change while a stream is open.
-base::Awaitable<void> keep_alive(Node* node, std::shared_ptr<Gate> gate,
-                                 std::shared_ptr<net::GrpcStream> stream) {
-    for (;;) {
-        auto message = co_await stream->read();
-        if (!message) co_return stream->finish(message.error());
-        if (!*message) co_return stream->finish();
-        pb::LeaseKeepAliveRequest request;
-        if (!request.ParseFromString(**message))
-            co_return stream->finish(base::invalid_argument("cannot decode the request message"));
-        auto start = [node, gate, stream,
-                      id = request.id()](Done<pb::LeaseKeepAliveResponse> resolve) {
-            gate->resolve(*stream,
-                          [node, id, r = std::move(resolve)](base::Result<Caller> caller) mutable {
-                              if (!caller) return r(caller.error());
-                              node->lease_keep_alive(id, std::move(r), std::move(*caller));
-                          });
-        };
-        auto response =
-            co_await base::suspend<base::Result<pb::LeaseKeepAliveResponse>>(std::move(start));
-        if (!response) co_return stream->finish(response.error());
-        if (auto sent = stream->write_frame(net::share(framed(*response))); !sent)
-            co_return stream->finish(sent.error());
-    }
-}
-
 }  // namespace
 
 void add_etcd_services(base::Loop& loop, net::GrpcService& table, Node& node,
@@ -111,13 +85,8 @@ void add_etcd_services(base::Loop& loop, net::GrpcService& table, Node& node,
         [&node](pb::LeaseLeasesRequest, Done<pb::LeaseLeasesResponse> done, Caller caller) {
             node.lease_leases(std::move(done), std::move(caller));
         });
-    // etcd's clients open one stream; the last request's answer ends it when the client
-    // half-closes.
-    service.streaming("/etcdserverpb.Lease/LeaseKeepAlive",
-                      [&node, gate](std::shared_ptr<net::GrpcStream> stream) {
-                          return keep_alive(&node, gate, std::move(stream));
-                      });
 
+    add_keep_alive_service(service);
     add_range_stream(service, node);
     add_health_service(service);
     add_cluster_service(service, node);

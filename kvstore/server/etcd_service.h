@@ -40,6 +40,7 @@ base::Awaitable<void> serve_etcd_http(Node& node, StoreMetrics& metrics,
 // Parts, in files of their own.
 void add_cluster_service(GatedService& service, Node& node);
 void add_health_service(GatedService& service);
+void add_keep_alive_service(GatedService& service);
 void add_range_stream(GatedService& service, Node& node);
 void add_maintenance_service(GatedService& service, Node& node, const EtcdServiceOptions& options);
 void add_watch_service(base::Loop& loop, GatedService& service, Node& node,
