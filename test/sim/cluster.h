@@ -54,8 +54,11 @@ class Cluster {
         std::int64_t ttl = 0;
         Micros renewed_at = 0;        // certainly
         bool may_be_revoked = false;  // a client asked for it
-        bool kept = false;            // somebody renews it
         bool gone = false;
+        Micros ended_at = 0;
+        // The last renewal that reached a leader in time, whether or not it was acknowledged.
+        Micros arrived_at = 0;
+        raft::Term arrived_in;
     };
 
     // cluster.cc
@@ -111,6 +114,9 @@ class Cluster {
     void lease_request(Host& host);
     void grant_lease(Host& host);
     void keep_lease(Host& host, std::int64_t id);
+    void expect_response(Host& host, std::int64_t id, std::shared_ptr<const bool> is_answered);
+    void check_lease_length(std::int64_t id, Micros renewed_at);
+    void watch_promotions(Host& host);
     void revoke_lease(Host& host, std::int64_t id);
     void put_with_lease(Host& host, std::int64_t id);
     void list_leases(Host& host);
@@ -173,6 +179,7 @@ class Cluster {
     std::map<std::pair<std::int64_t, std::int64_t>, std::uint32_t>
         hashes_;  // (revision, compacted)
     std::map<std::int64_t, Lease> leases_;
+    std::map<raft::NodeId, std::uint64_t> promotions_watched_;  // in which process
     std::vector<CallPtr> calls_;  // all that were ever begun with operations of the history
     std::uint64_t final_pending_ = 0;
     bool changing_ = false;

@@ -1,6 +1,8 @@
 // Clients that use leases, and the rules that these keep: a lease lives at least its time after it
-// was granted, or after it was last asked to be renewed with success, and ends in finite time once
-// nobody renews it.
+// was granted, after it was last asked to be renewed with success, and after a renewal reached the
+// leader. The response waits for nothing but the leader's confirmation, and never has a TTL for a
+// lease that had ended. A new leader gives no lease more than its time, and a lease ends in finite
+// time once nobody renews it.
 
 #include <fmt/format.h>
 
@@ -14,9 +16,26 @@ void Cluster::lease_loop() {
     if (!faults_) return;
     world_.after(world_.random.between(20, 300) * kMilli, [this] {
         if (!faults_) return;
+        for (auto& [id, each] : hosts_)
+            watch_promotions(*each);
         Host* host = pick(true);
         if (host != nullptr && !host->paused()) host->run([this, host] { lease_request(*host); });
         lease_loop();
+    });
+}
+
+void Cluster::watch_promotions(Host& host) {
+    if (!host.serves() ||
+        std::exchange(promotions_watched_[host.id()], host.process()) == host.process())
+        return;
+    // It runs after the node's own observer.
+    host.replica().on_role([this, &host](bool leads, raft::Term) {
+        if (!leads) return;
+        for (const auto& [id, lease] : leases_) {
+            const std::int64_t left = host.machine().lessor().remaining_ms(id, host.now_ms());
+            if (left > lease.ttl * 1000)
+                fail(fmt::format("a new leader gives lease {} of {} s {} ms", id, lease.ttl, left));
+        }
     });
 }
 
@@ -62,21 +81,50 @@ void Cluster::lease_granted(const pb::LeaseGrantRequest& request) {
 }
 
 void Cluster::keep_lease(Host& host, std::int64_t id) {
-    host.node().lease_keep_alive(id, [this, id, &host, asked_at = world_.now()](
-                                         base::Result<pb::LeaseKeepAliveResponse> result) {
+    auto is_answered = std::make_shared<bool>(false);
+    const kvstore::Lessor& lessor = host.machine().lessor();
+    if (lessor.primary() && lessor.remaining_ms(id, host.now_ms()) > 0) {
+        leases_[id].arrived_at = world_.now();
+        leases_[id].arrived_in = host.replica().term();
+        if (!lessor.needs_clearing(id)) expect_response(host, id, is_answered);
+    }
+    auto done = [this, id, &host, is_answered, asked_at = world_.now(),
+                 had_ended = leases_[id].gone](base::Result<pb::LeaseKeepAliveResponse> result) {
+        *is_answered = true;
         if (host.dying()) return;
         if (!result) return World::cover("lease renewals failed");
         Lease& lease = leases_[id];
-        if (result->ttl() <= 0) return World::cover("leases too late to renew");
+        if (result->ttl() <= 0) {
+            if (!lease.gone) fail(fmt::format("lease {} is reported as ended, but is there", id));
+            return World::cover("leases too late to renew");
+        }
         World::cover("leases renewed");
         world_.trace(
             fmt::format("lease {} asked for at {} is renewed by {}", id, asked_at, host.id()));
         if (result->ttl() != lease.ttl)
             fail(fmt::format("lease {} is renewed for {} s instead of {}", id, result->ttl(),
                              lease.ttl));
+        if (had_ended) fail(fmt::format("lease {} is renewed after its end", id));
         // Who answered led after the question was asked; who leads later counts from there.
-        if (!lease.gone) lease.renewed_at = std::max(lease.renewed_at, asked_at);
-    });
+        lease.renewed_at = std::max(lease.renewed_at, asked_at);
+        if (lease.gone) check_lease_length(id, asked_at);
+    };
+    host.node().lease_keep_alive(id, std::move(done));
+}
+
+// A renewal on the leader has its response before a confirmation that was requested after it,
+// unless its lease was revoked, or a checkpoint or its expiry became due meanwhile.
+void Cluster::expect_response(Host& host, std::int64_t id,
+                              std::shared_ptr<const bool> is_answered) {
+    auto confirmed = [this, &host, id, is_answered = std::move(is_answered),
+                      term = host.replica().term(), asked_at = world_.now()](base::Status leads) {
+        if (!leads || host.replica().term() != term || leases_[id].may_be_revoked ||
+            world_.now() > asked_at + 800 * kMilli)
+            return;
+        if (host.machine().busy()) World::cover("leases renewed during a large command");
+        if (!*is_answered) fail(fmt::format("the renewal of lease {} waits on the leader", id));
+    };
+    host.run_after(kMilli, [&host, confirmed] { host.replica().confirm_leadership(confirmed); });
 }
 
 void Cluster::revoke_lease(Host& host, std::int64_t id) {
@@ -92,6 +140,9 @@ void Cluster::revoke_lease(Host& host, std::int64_t id) {
                                  World::cover("leases revoked");
                                  if (!leases_[id].gone)
                                      fail(fmt::format("lease {} is revoked but there", id));
+                                 // The leader may not have applied the revocation yet.
+                                 if (Host* lead = leader(); lead != nullptr)
+                                     lead->run_after(1, [this, lead, id] { keep_lease(*lead, id); });
                              });
 }
 
@@ -131,14 +182,22 @@ void Cluster::list_leases(Host& host) {
 void Cluster::lease_ended(std::int64_t id) {
     Lease& lease = leases_[id];
     lease.gone = true;
+    lease.ended_at = world_.now();
     world_.trace(fmt::format("lease {} ends", id));
-    if (lease.may_be_revoked) return;
-    World::cover("leases expired");
-    // The leader's clock may run up to 15 % fast.
-    const Micros least = static_cast<Micros>(lease.ttl) * kSecond * 100 / 115;
-    if (world_.now() < lease.renewed_at + least)
+    if (!lease.may_be_revoked) World::cover("leases expired");
+    check_lease_length(id, lease.renewed_at);
+    // A later leader need not know of a renewal that was not acknowledged.
+    if (leaders_.upper_bound(lease.arrived_in) == leaders_.end())
+        check_lease_length(id, lease.arrived_at);
+}
+
+void Cluster::check_lease_length(std::int64_t id, Micros renewed_at) {
+    const Lease& lease = leases_[id];
+    // The leader's clock may run up to 15 % fast, and counts whole milliseconds.
+    const Micros least = static_cast<Micros>(lease.ttl) * kSecond * 100 / 115 - kMilli;
+    if (!lease.may_be_revoked && lease.ended_at < renewed_at + least)
         fail(fmt::format("lease {} of {} s ends {} ms after it was renewed", id, lease.ttl,
-                         (world_.now() - lease.renewed_at) / kMilli));
+                         (lease.ended_at - renewed_at) / kMilli));
 }
 
 }  // namespace sim
