@@ -64,6 +64,9 @@ class Member(hosts.Host):  # type: ignore[misc]
         eventually(f"{self.name} has ended", lambda: not self.signal("KILL"))
 
     def call(self, method: str, **fields: bytes) -> Any:
+        return self.post(method, {name: base64.b64encode(value).decode() for name, value in fields.items()})
+
+    def post(self, method: str, body: dict[str, Any]) -> Any:
         """Through the JSON gateway, from any thread. None if it fails."""
         idle = self.idle
         try:
@@ -71,7 +74,6 @@ class Member(hosts.Host):  # type: ignore[misc]
         except IndexError:
             api = Api(types.SimpleNamespace(context=self.tls), f"{self.address}:2379", GIVE_UP_SECONDS)
         with contextlib.suppress(*FAILED):
-            body = {name: base64.b64encode(value).decode() for name, value in fields.items()}
             status, found = api.ask("POST", f"/v3/{method}", body)
             idle.append(api)
             return found if status == 200 else None
