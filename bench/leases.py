@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Lease renewals on one stream, and a lock after a failover, beside etcd. docs/internals/benchmarks.md has the method."""
+"""Lease renewals, and a lock after a failover, beside etcd. docs/internals/benchmarks.md has the method."""
 
 import argparse
 import base64

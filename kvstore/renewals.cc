@@ -30,8 +30,8 @@ std::string encode_numbers(const std::vector<std::int64_t>& numbers) {
 std::vector<std::int64_t> decode_numbers(std::string_view bytes) {
     std::vector<std::int64_t> numbers;
     if (bytes.size() % sizeof(std::int64_t) != 0) return numbers;
-    for (; !bytes.empty(); bytes.remove_prefix(sizeof(std::int64_t)))
-        numbers.push_back(base::load_le<std::int64_t>(bytes.data()));
+    for (std::size_t at = 0; at < bytes.size(); at += sizeof(std::int64_t))
+        numbers.push_back(base::load_le<std::int64_t>(&bytes[at]));
     return numbers;
 }
 

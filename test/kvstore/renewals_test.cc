@@ -157,7 +157,7 @@ class LeaseRenewal : public testing::Test {
             pb::LeaseGrantRequest request;
             request.set_id(id);
             request.set_ttl(ttl);
-            follower_->node->lease_grant(request, [](auto) {});
+            follower_->node->lease_grant(request, [](const auto&) {});
         }
         run(300 * kMilli);
         ASSERT_TRUE(follower_->has_lease(last));
@@ -180,7 +180,7 @@ class LeaseRenewal : public testing::Test {
         for (const char* key : {"a", "b", "c"}) {
             pb::PutRequest put;
             put.set_key(key);
-            leader_->node->put(put, [](auto) {});
+            leader_->node->put(put, [](const auto&) {});
         }
         run(200 * kMilli);
         for (TestMember* member : held)
@@ -188,7 +188,7 @@ class LeaseRenewal : public testing::Test {
         pb::DeleteRangeRequest request;
         request.set_key("a");
         request.set_range_end("z");
-        leader_->node->delete_range(request, [](auto) {});
+        leader_->node->delete_range(request, [](const auto&) {});
         run(200 * kMilli);
         for (const TestMember* member : held)
             ASSERT_TRUE(member->machine->busy());
@@ -250,7 +250,7 @@ TEST_F(LeaseRenewal, HeedsWhatOnlyAFollowerHasApplied) {
     hold_apply({leader_});
     pb::LeaseRevokeRequest request;
     request.set_id(kLock);
-    follower_->node->lease_revoke(request, [](auto) {});
+    follower_->node->lease_revoke(request, [](const auto&) {});
     grant(7, 7, 60);
     ASSERT_FALSE(follower_->has_lease(kLock));
     const std::int64_t& revoked = renew(*follower_, kLock);
@@ -327,7 +327,7 @@ TEST_F(LeaseRenewal, ALockOutlivesAFailoverByItsTtlBesideThousandsThatExpireWith
     pb::PutRequest put;
     put.set_key("lock");
     put.set_lease(kLock);
-    leader_->node->put(put, [](auto) {});
+    leader_->node->put(put, [](const auto&) {});
     run(200 * kMilli);
     cut_off(*leader_);
     await_leader();
