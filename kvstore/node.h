@@ -96,8 +96,8 @@ class Node {
                      Done<etcdserverpb::LeaseGrantResponse> done, Caller caller = {});
     void lease_revoke(etcdserverpb::LeaseRevokeRequest request,
                       Done<etcdserverpb::LeaseRevokeResponse> done, Caller caller = {});
-    // An unknown lease answers TTL 0, not an error, and so does an expired one once it is revoked.
-    // Renewals that are made together complete in any order (kvstore/renewals.h).
+    // An unknown lease answers TTL 0, not an error, and so does an expired one once its revocation
+    // is committed. Concurrent renewals complete in any order (kvstore/renewals.h).
     void lease_keep_alive(std::int64_t id, Done<etcdserverpb::LeaseKeepAliveResponse> done,
                           Caller caller = {});
     void lease_time_to_live(etcdserverpb::LeaseTimeToLiveRequest request,

@@ -175,7 +175,7 @@ std::int64_t Renewals::decide_one(std::int64_t id, Numbers* to_clear) {
     const auto found = unapplied_.find(id);
     const Unapplied unapplied = found == unapplied_.end() ? Unapplied() : found->second;
     // Another member may already have acknowledged that entry.
-    if (unapplied.granted_or_revoked > applied) return kTryAgain;
+    if (unapplied.granted_or_revoked > applied) return unapplied.is_gone ? 0 : kTryAgain;
     // Again, because clients count the TTL from the response.
     std::optional<std::int64_t> ttl = lessor.renew(id, machine_.now_ms());
     if (!ttl && !machine_.store().lease_exists(id)) return 0;
@@ -214,10 +214,15 @@ void Renewals::note_unapplied(raft::Position entry, std::string_view payload) {
         !command.ParseFromArray(payload.data(), static_cast<int>(payload.size())) ||
         (command.only_in_term() != 0 && command.only_in_term() != entry.term.value()))
         return;
-    if (command.has_lease_grant())
-        unapplied_[command.lease_grant().id()].granted_or_revoked = entry.index;
-    if (command.has_lease_revoke())
-        unapplied_[command.lease_revoke().id()].granted_or_revoked = entry.index;
+    if (command.has_alarm() || command.has_auth_enable()) rules_changed_ = entry.index;
+    if (command.has_lease_grant() || command.has_lease_revoke()) {
+        Unapplied& lease = unapplied_[command.has_lease_grant() ? command.lease_grant().id()
+                                                                : command.lease_revoke().id()];
+        lease.granted_or_revoked = entry.index;
+        lease.is_gone = command.has_lease_revoke() && rules_changed_ <= machine_.applied().index &&
+                        machine_.alarms().allows(command).has_value() &&
+                        (!command.has_caller() || !machine_.auth().enabled());
+    }
     for (const auto& point : command.lease_checkpoint().checkpoints()) {
         Unapplied& lease = unapplied_[point.id()];
         lease.checkpointed = entry.index;

@@ -47,8 +47,8 @@ class Renewals {
     Renewals& operator=(const Renewals&) = delete;
 
     // One attempt, on any member; `done` runs once. Unavailable means that the caller should try
-    // again: the leader has failed, or the outcome depends on an entry that it has not applied yet,
-    // such as the revocation of the expired lease.
+    // again: the leader has failed, the lease has expired but its revocation is not committed, or
+    // the outcome depends on an entry that the leader has not applied yet.
     void renew(std::int64_t id, Callback done);
     // Serves another member's batch. The request has the IDs. The response has the revision, and
     // then each TTL, or -1 for "try again". Each number is 8 bytes, little-endian.
@@ -67,6 +67,7 @@ class Renewals {
     // The latest committed entries about one lease. They matter until they are applied.
     struct Unapplied {
         raft::Index granted_or_revoked;
+        bool is_gone = false;  // that entry is a revocation that nothing can reject
         raft::Index checkpointed;
         std::int64_t remaining_seconds = 0;  // by that checkpoint
     };
@@ -94,6 +95,7 @@ class Renewals {
     std::size_t sent_alone_ = 0;       // and not yet answered
     std::map<std::int64_t, Unapplied> unapplied_;
     raft::Index read_up_to_;
+    raft::Index rules_changed_;  // the latest entry with an alarm, or that enables authentication
     std::set<std::int64_t> clearing_;  // leases whose checkpoint of 0 is proposed
     std::uint64_t acknowledged_ = 0;
     std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);

@@ -132,9 +132,14 @@ class LeaseRenewal : public testing::Test {
     }
 
     void run(sim::Micros span) {
-        const sim::Micros end = world_.now() + span;
-        while (world_.now() < end && world_.step()) {
-        }
+        bool is_over = false;
+        world_.after(span, [&is_over] { is_over = true; });
+        while (!is_over)
+            world_.step();
+    }
+    void run_until_lock_has(std::int64_t left_ms) {
+        while (leader_->machine->lessor().remaining_ms(kLock, leader_->machine->now_ms()) > left_ms)
+            run(kMilli);
     }
     // Until another member than the present leader_ is elected.
     void await_leader() {
@@ -235,13 +240,9 @@ TEST_F(LeaseRenewal, DoesNotWaitForALargeCommandOfTheLastLeader) {
 
 TEST_F(LeaseRenewal, CountsBeforeItIsConfirmed) {
     grant(kLock, kLock, 2);
-    run(static_cast<sim::Micros>(
-            leader_->machine->lessor().remaining_ms(kLock, leader_->machine->now_ms()) - 45) *
-        kMilli);
+    run_until_lock_has(45);
     EXPECT_EQ(renew_within(kSecond, *leader_, kLock), 2);
-    run(static_cast<sim::Micros>(
-            leader_->machine->lessor().remaining_ms(kLock, leader_->machine->now_ms()) - 60) *
-        kMilli);
+    run_until_lock_has(60);
     EXPECT_EQ(renew_within(kSecond, *follower_, kLock), 2);
 }
 
@@ -256,20 +257,40 @@ TEST_F(LeaseRenewal, HeedsWhatOnlyAFollowerHasApplied) {
     const std::int64_t& revoked = renew(*follower_, kLock);
     const std::int64_t& granted = renew(*follower_, 7);
     run(kSecond);
+    EXPECT_EQ(revoked, 0);
     leader_->release_apply();
     run(kSecond);
-    EXPECT_EQ(revoked, 0);
     EXPECT_EQ(granted, 60);
 }
 
-TEST_F(LeaseRenewal, ReportsAnExpiryOnlyOnceTheLeaseIsRevoked) {
-    grant(kLock, kLock, 2);
-    hold_apply(all_members());
-    run(2 * kSecond);
+TEST_F(LeaseRenewal, DoesNotTrustARevocationThatWillBeRejected) {
+    grant(kLock, kLock, 60);
+    hold_apply({leader_});
+    pb::AlarmRequest alarm;
+    alarm.set_action(pb::AlarmRequest::ACTIVATE);
+    alarm.set_alarm(pb::CORRUPT);
+    follower_->node->alarm(alarm, [](const auto&) {});
+    run(200 * kMilli);
+    pb::LeaseRevokeRequest request;
+    request.set_id(kLock);
+    follower_->node->lease_revoke(request, [](const auto&) {});
+    run(200 * kMilli);
     const std::int64_t& ttl = renew(*follower_, kLock);
     run(kSecond);
-    EXPECT_EQ(ttl, kNoResponse);
     leader_->release_apply();
+    run(kSecond);
+    EXPECT_EQ(ttl, 60);
+}
+
+TEST_F(LeaseRenewal, ReportsAnExpiryOnceItsRevocationIsCommitted) {
+    grant(kLock, kLock, 2);
+    hold_apply(all_members());
+    for (TestMember& member : members_)
+        member.disk.set_speed(500 * kMilli, 500 * kMilli);
+    run_until_lock_has(0);
+    const std::int64_t& ttl = renew(*follower_, kLock);
+    run(400 * kMilli);
+    EXPECT_EQ(ttl, kNoResponse);
     run(kSecond);
     EXPECT_EQ(ttl, 0);
 }

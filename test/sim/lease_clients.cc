@@ -95,7 +95,10 @@ void Cluster::keep_lease(Host& host, std::int64_t id) {
         if (!result) return World::cover("lease renewals failed");
         Lease& lease = leases_[id];
         if (result->ttl() <= 0) {
-            if (!lease.gone) fail(fmt::format("lease {} is reported as ended, but is there", id));
+            host.replica().read_index([this, id](const base::Result<raft::Index>& index) {
+                if (index && !leases_[id].gone)
+                    fail(fmt::format("lease {} is reported as ended, but is there", id));
+            });
             return World::cover("leases too late to renew");
         }
         World::cover("leases renewed");
