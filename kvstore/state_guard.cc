@@ -43,7 +43,7 @@ void StateGuard::await_replay() {
 }
 
 void StateGuard::ask_leader() {
-    replica_.read_index([this, alive = std::weak_ptr(alive_)](base::Result<raft::Index> index) {
+    replica_.read_index([this, alive = std::weak_ptr(alive_)](const auto& index) {
         if (alive.expired()) return;
         if (!index) return retry_->after(kStatePoll, [this] { ask_leader(); });
         has_state_ = true;

@@ -4,8 +4,8 @@
 // It keeps the files up to date that the next start needs (data_directory.h, known_peers.h). When
 // the member's data turns out to differ from its cluster's, it stops the member and requests a
 // restart, which saves that data in a snapshot and fetches the leader's. Every start that finds
-// such a snapshot raises the DIVERGED alarm. It also requests a restart when the member is founding a
-// cluster, and its peers already have one. Store loop only.
+// such a snapshot raises the DIVERGED alarm. It also requests a restart when the member is founding
+// a cluster, and its peers already have one. Store loop only.
 
 #include <functional>
 #include <memory>

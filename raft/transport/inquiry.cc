@@ -14,8 +14,8 @@ std::optional<ClusterReport> decode_report(std::string_view body) {
     if (body.size() < 2 * kNumber) return std::nullopt;
     auto entry = decode_config_entry(body.substr(2 * kNumber));
     if (!entry) return std::nullopt;
-    const Index commit(base::load_le<std::uint64_t>(body.substr(kNumber).data()));
-    return ClusterReport{base::load_le<std::uint64_t>(body.data()),
+    const Index commit(base::load_le<std::uint64_t>(&body[kNumber]));
+    return ClusterReport{base::load_le<std::uint64_t>(&body.front()),
                          {commit, std::move(entry->config)}};
 }
 
