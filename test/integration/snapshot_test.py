@@ -165,7 +165,7 @@ def it_is_restored_into_a_cluster_of_five():
         m.stop()
 
 
-def a_member_that_was_not_restored_stays_out():
+def a_member_that_was_not_restored_fetches_the_data():
     new = [Store(f"c{i}") for i in range(3)]
     restore(new[:2] + new[2:], token="third")
     run("rm", "-r", new[2].directory)
@@ -175,8 +175,8 @@ def a_member_that_was_not_restored_stays_out():
     for m in new[:2]:
         m.ready()
     new[0].etcdctl("put", "only", "two")
-    code, out = new[2].etcdctl("get", "changed", check=False)
-    equal(code != 0, True, "the third has no leader: " + out)
+    new[2].ready()
+    equal(new[2].etcdctl("get", "changed", "--print-value-only"), "4\n")
     for m in new:
         m.stop()
 
@@ -313,5 +313,5 @@ def a_failed_save_leaves_nothing():
 
 
 main([a_loaded_cluster_is_saved, status_tells_what_is_in_it, damage_anywhere_is_told_and_refused, restore_refuses_what_makes_no_sense,
-      it_is_restored_into_a_cluster_of_five, a_member_that_was_not_restored_stays_out, revisions_go_past_what_watchers_have_seen, an_etcd_goes_on_with_it_and_back,
+      it_is_restored_into_a_cluster_of_five, a_member_that_was_not_restored_fetches_the_data, revisions_go_past_what_watchers_have_seen, an_etcd_goes_on_with_it_and_back,
       a_failed_save_leaves_nothing])
