@@ -181,7 +181,9 @@ std::int64_t Renewals::decide_one(std::int64_t id, Numbers* to_clear) {
     if (!ttl && !machine_.store().lease_exists(id)) return 0;
     // It has expired. But until it is revoked, another leader would give it all of its time again.
     if (!ttl && lessor.primary()) return kTryAgain;
-    // This leader still applies the entries of earlier terms, and starts each lease afterwards.
+    // This leader still applies the entries of earlier terms. It starts each lease afterwards, from
+    // the checkpoint that it has applied by then.
+    if (!ttl && unapplied.checkpointed > applied) return kTryAgain;
     if (!ttl) ttl = machine_.store().lease_ttl(id);
     // The next leader must not go on from a checkpoint that is older than this renewal.
     const auto committed = unapplied.checkpointed > applied

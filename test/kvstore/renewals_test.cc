@@ -317,6 +317,28 @@ TEST_F(LeaseRenewal, ClearsACheckpointBehindALargeCommand) {
     EXPECT_GT(leader_->machine->lessor().remaining_ms(kLock, leader_->machine->now_ms()), 59'000);
 }
 
+// The log: a large command, the new term, another large command, the clearing. The new leader
+// starts the leases between the two commands, from the checkpoint.
+TEST_F(LeaseRenewal, IsNotLostToACheckpointThatANewLeaderHasYetToClear) {
+    grant(kLock, kLock, 60);
+    run(6 * kSecond);
+    hold_apply(all_members());
+    cut_off(*leader_);
+    await_leader();
+    pb::TxnRequest large;
+    for (const char* key : {"x", "y", "z"})
+        large.add_success()->mutable_request_put()->set_key(key);
+    leader_->node->txn(large, [](const auto&) {});
+    const std::int64_t& ttl = renew(*leader_, kLock);
+    run(kSecond);
+    for (Callback& then : std::exchange(leader_->held, {}))
+        then();
+    run(500 * kMilli);
+    ASSERT_TRUE(leader_->machine->busy());
+    EXPECT_EQ(ttl, 60);
+    EXPECT_GT(leader_->machine->lessor().remaining_ms(kLock, leader_->machine->now_ms()), 59'000);
+}
+
 TEST_F(LeaseRenewal, AFollowerForwardsThousandsInAFewCalls) {
     grant(1, 2500, 60);
     for (std::int64_t id = 1; id <= 2500; ++id)
