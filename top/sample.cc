@@ -1,7 +1,5 @@
 #include "top/sample.h"
 
-#include <fmt/format.h>
-
 #include <algorithm>
 #include <boost/json.hpp>
 #include <cmath>
@@ -31,7 +29,7 @@ const json::value& field(const json::value& object, std::string_view key) {
 }
 
 std::string text(const json::value& value) {
-    return value.is_string() ? printable(value.get_string()) : std::string();
+    return value.is_string() ? std::string(value.get_string()) : std::string();
 }
 
 // Not negative, and small enough for an integer.
@@ -192,16 +190,6 @@ std::string Sample::to_json(SortKey key) const {
     out["users"] = rows_json(sum(&Server::users, key), true);
     out["resources"] = rows_json(sum(&Server::resources, key), false);
     return json::serialize(out);
-}
-
-std::string printable(std::string_view text) {
-    std::string out;
-    for (const char c : text)
-        if (c >= ' ' && c <= '~')
-            out += c;
-        else
-            out += fmt::format("\\x{:02x}", static_cast<unsigned char>(c));
-    return out;
 }
 
 base::Result<Server> parse_load(std::string_view body) {

@@ -1,6 +1,6 @@
 #pragma once
 // Sample: what `coxctl top` knows of a control plane at one moment, built from the responses to
-// GET /debug/load. Pure. Every string in a Sample is printable ASCII, whatever a server has sent.
+// GET /debug/load. Pure. The strings in a Sample are what a server has sent, and may be any bytes.
 
 #include <cstdint>
 #include <optional>
@@ -70,6 +70,7 @@ struct Sample {
     std::vector<Row> sum(std::vector<Row> Server::*table, SortKey key) const;
     // Log entries that some member knows to be committed, and this one has not applied.
     std::int64_t lag(const Datastore& member) const;
+    // Its strings may be invalid UTF-8, which the caller must encode.
     std::string to_json(SortKey key) const;
 
     std::vector<Server> servers;
@@ -77,8 +78,6 @@ struct Sample {
     Holder scheduler;
 };
 
-// Replaces each byte that is not printable ASCII by \xNN.
-std::string printable(std::string_view text);
 // InvalidArgument if `body` is not a load report. Missing fields count as zero.
 base::Result<Server> parse_load(std::string_view body);
 // The holder of a Lease in JSON.

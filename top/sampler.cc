@@ -2,6 +2,8 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
+
 namespace top {
 namespace {
 
@@ -9,7 +11,7 @@ constexpr std::size_t kMaxServers = 64;
 constexpr const char* kLeases = "/apis/coordination.k8s.io/v1/namespaces/kube-system/leases/";
 
 base::Result<Server> load_of(const base::Result<net::Response>& response) {
-    if (!response) return base::unavailable("unreachable: " + printable(response.error().message));
+    if (!response) return base::unavailable("unreachable: " + response.error().message);
     switch (response->status) {
         case 200:
             return parse_load(response->text());
@@ -77,6 +79,8 @@ bool Sampler::is_entry(const std::string& address) const {
 void Sampler::discover(const std::string& address) {
     const auto endpoint = net::Endpoint::parse(address);
     if (!endpoint || servers_.contains(address) || servers_.size() >= kMaxServers) return;
+    // It becomes a Host header.
+    if (std::ranges::any_of(address, [](char c) { return c <= ' ' || c > '~'; })) return;
     Source& source = servers_[address];
     net::ClientOptions options = kubeconfig_.client;
     options.endpoint = *endpoint;
@@ -144,7 +148,7 @@ Sample Sampler::sample() const {
     if (entry_.latest && *entry_.latest)
         add((*entry_.latest)->address, entry_);
     else
-        add(printable(kubeconfig_.client.endpoint.to_string()), entry_);
+        add(kubeconfig_.client.endpoint.to_string(), entry_);
     Sample out{{}, controllers_.holder, scheduler_.holder};
     for (auto& [address, server] : by_address)
         out.servers.push_back(std::move(server));

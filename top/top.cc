@@ -41,7 +41,7 @@ class Session {
         while (!sampler_.is_idle())
             (void)co_await base::sleep_for(kPoll);
         const Sample sample = sampler_.sample();
-        if (options_.as_json)
+        if (options_.as_json)  // coxctl's StructuredOutput makes it valid, and safe for a terminal
             fmt::print("{}\n", sample.to_json(options_.view.sort));
         else
             for (const Line& line : render(sample, options_.view, Size()))

@@ -10,6 +10,7 @@ import socket
 
 import https_server
 from harness import COXCTL, Skip, contains, equal, eventually, free_port, main, run, scratch
+from terminals import on_terminal
 
 AGENT = "system:serviceaccount:kube-system:agent"
 # Sets the title, clears the screen in 7-bit and 8-bit form, and is not valid UTF-8.
@@ -75,10 +76,9 @@ def top(*flags, config=None, **kw):
 
 
 def a_sample_sums_all_servers_and_shows_those_that_do_not_respond():
-    text = top("-o", "json", "--timeout-ms", 2000)
-    equal(text.rstrip("\n").isascii() and text.rstrip("\n").isprintable(), True, "only printable ASCII")
-    sample = json.loads(text)
-    equal([user["name"] for user in sample["users"]], [AGENT, "alice", HOSTILE_SHOWN])
+    sample = json.loads(top("-o", "json", "--timeout-ms", 2000))
+    equal([user.get("name") for user in sample["users"]], [AGENT, "alice", None])
+    equal(base64.b64decode(sample["users"][2]["name_base64"]), HOSTILE.encode().replace(b"INVALID", b"\xff"))
     keys = ("cpuCores", "bytesPerSecond", "rejectedPerSecond", "topRequest")
     equal([sample["users"][0][key] for key in keys], [0.75, 5 << 20, 40, "watch pods"])
     equal([(resource["name"], resource["cpuCores"]) for resource in sample["resources"]], [("pods", 1)])
@@ -147,6 +147,18 @@ def without_a_terminal_it_prints_one_table():
     equal(top("--resources").splitlines()[-1].split()[:2], ["pods", "1.00"])
 
 
+def json_is_lossless_and_safe_for_a_terminal():
+    # The last two would be one row if they were escaped before they are summed.
+    names = ["Zoë 名前", HOSTILE.removesuffix("INVALID"), "\x07", r"\x07"]
+    reports[first]["users"], reports[second]["users"] = [row(name, 1, topRequest=name) for name in names], []
+    shown = on_terminal(COXCTL, "top", "--kubeconfig", kubeconfig(), "-o", "json")
+    equal(shown.removesuffix("\n").isprintable(), True, shown)
+    for text in shown, top("-o", "json"):
+        equal({user["name"]: user["topRequest"] for user in json.loads(text)["users"]}, {name: name for name in names})
+    table = top().replace("\n", "")
+    equal(table.isascii() and table.isprintable(), True, table)
+
+
 def a_token_goes_only_to_verified_servers():
     callers.clear()
     contains(top(config=kubeconfig(**{"insecure-skip-tls-verify": True})), "does not verify TLS")
@@ -165,7 +177,11 @@ def errors_say_what_is_wrong():
         code, output = top(check=False)
         equal(code, 1, output)
         contains(output, wanted)
-    reports[first] = {"users": [7, {"name": [], "cpuCores": 1e300}], "servers": [None, "no address"], "memory": 1}
+    reports[first] = {
+        "users": [7, {"name": [], "cpuCores": 1e300}],
+        "servers": [None, "no address", "127.0.0.1\0\r\n:1"],
+        "memory": 1,
+    }
     equal(len(json.loads(top("-o", "json"))["servers"]), 1, "servers in a malformed report")
 
 
@@ -174,6 +190,7 @@ main(
         a_sample_sums_all_servers_and_shows_those_that_do_not_respond,
         the_live_view_follows_keys_and_size_and_restores_the_terminal,
         without_a_terminal_it_prints_one_table,
+        json_is_lossless_and_safe_for_a_terminal,
         a_token_goes_only_to_verified_servers,
         errors_say_what_is_wrong,
     ]
