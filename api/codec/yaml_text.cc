@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <boost/json.hpp>
+#include <charconv>
 #include <vector>
 
 #include "api/codec/json.h"
@@ -14,11 +15,32 @@
 namespace api {
 namespace {
 
+bool has_only(std::string_view text, std::string_view allowed) {
+    return text.find_first_not_of(allowed) == text.npos;
+}
+
+// Numbers that only some readers accept: those beyond 64 bits, and forms such as "0x_" or "0b-1".
+bool looks_like_number(std::string_view text) {
+    if (text.find_first_of("0123456789+-.") != 0) return false;
+    std::string digits(text.substr(text[0] == '+' || text[0] == '-' ? 1 : 0));
+    std::ranges::replace(digits, '_', '0');
+    if (digits.starts_with("0x")) return has_only(digits.substr(2), "0123456789abcdefABCDEF");
+    if (digits.starts_with('0') && digits.find_first_of("bo") != digits.npos)
+        return has_only(digits, "01234567bo+-");
+    double unused = 0;
+    const char* end = digits.data() + digits.size();
+    return digits.find_first_of("0123456789.") == 0 &&
+           std::from_chars(digits.data(), end, unused).ptr == end;
+}
+
+// YAML 1.1 takes NEL, LS and PS for line breaks, and 1.2 does not. Both understand their escapes.
+bool has_ambiguous_break(std::string_view text) {
+    return text.find("\xC2\x85") != text.npos || text.find("\u2028") != text.npos ||
+           text.find("\u2029") != text.npos;
+}
+
 // YAML 1.1 readers, such as PyYAML, take "2024-01-02" for a date and "12:30" for a number.
 bool looks_like_time(std::string_view text) {
-    const auto has_only = [](std::string_view part, std::string_view allowed) {
-        return part.find_first_not_of(allowed) == part.npos;
-    };
     if (text.find('-') == 4 && has_only(text, "0123456789-+:. TtZ")) return true;
     const std::size_t colon = text.rfind(':');
     return colon != text.npos && has_only(text.substr(0, colon), "0123456789_:+-") &&
@@ -28,7 +50,9 @@ bool looks_like_time(std::string_view text) {
 // Whether `text` needs no quotes. The emitter also quotes what it cannot print.
 bool may_be_plain(std::string_view text) {
     constexpr std::string_view kIndicators = " ,[]{}#&*!|>'\"%@`";
-    if (!codec::resolves_to_string(text) || looks_like_time(text) || text == "<<") return false;
+    if (!codec::resolves_to_string(text) || looks_like_time(text) || looks_like_number(text) ||
+        text == "<<" || text == "=")
+        return false;
     for (const std::string_view marker : {"-", "?", "---", "..."})
         if (text.starts_with(marker) && (text == marker || text[marker.size()] == ' '))
             return false;
@@ -82,6 +106,7 @@ class Emitter {
         emit(&event);
     }
     void string(std::string_view text) {
+        if (has_ambiguous_break(text)) return scalar(text, YAML_DOUBLE_QUOTED_SCALAR_STYLE);
         // Each line of a literal is indented, which must not multiply a deeply nested text.
         const auto breaks = static_cast<std::size_t>(std::ranges::count(text, '\n'));
         const bool lines = breaks > 0 && (breaks - 1) * depth_ <= 8 * text.size();

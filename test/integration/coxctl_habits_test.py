@@ -3,6 +3,7 @@
 
 import base64
 import contextlib
+import itertools
 import json
 import os
 import re
@@ -13,7 +14,9 @@ import socket
 import subprocess
 from collections.abc import Iterator
 
-from harness import COXCTL, SOURCE, Failure, Skip, contains, equal, eventually, free_port, main, run
+import yaml
+
+from harness import COXCTL, SOURCE, Failure, Skip, contains, equal, eventually, free_port, kubectl, main, run
 from stores import Etcd, Store, root
 from terminals import on_terminal
 
@@ -242,6 +245,40 @@ def bytes_survive_pipes_and_json() -> None:
     equal(json.loads(run(COXCTL, *text, "-o", "json")), {"output": run(COXCTL, *text)})
 
 
+def strings_survive_yaml() -> None:
+    texts = ["0x" + "f" * 20, "0o" + "7" * 30, "0b" + "1" * 70, "9" * 400, "1e999", "-1.0e+999", "1e-999", "0_b-1"]
+    texts += [
+        "2024-01-02\t03:04:05",
+        "2024-1-2 3:04:05 +1",
+        "190:20:30.15",
+        "<<",
+        "Null",
+        "oN",
+        "-.INF",
+        ".NaN",
+        "é 😀",
+    ]
+    for alphabet, longest in ("01_.:+-exob", 4), ("=~<y!&*#:-? a", 2), ("a \t\n\r\x85\u2028\u2029\ufeff\x7f\0", 3):
+        texts += ["".join(letters) for n in range(longest + 1) for letters in itertools.product(alphabet, repeat=n)]
+    data = {text: text for text in texts}
+    widget = {"apiVersion": "example.com/v1", "kind": "Widget", "metadata": {"name": "w"}, "data": data}
+    coxctl("put", "widget", stdin=json.dumps(widget))
+    document = raw("get", "widget", "-o", "yaml").decode()
+    equal(on_terminal(COXCTL, "--endpoints", store.client, "get", "widget", "-o", "yaml") == document, True)
+    # YAML 1.2 has the types of its core schema, and fewer line breaks than 1.1.
+    core = r"|~|null|Null|NULL|true|True|TRUE|false|False|FALSE|0o[0-7]+|0x[0-9a-fA-F]+|\.(nan|NaN|NAN)"
+    core += r"|[-+]?((\.[0-9]+|[0-9]+(\.[0-9]*)?)([eE][-+]?[0-9]+)?|\.(inf|Inf|INF))"
+    loader = getattr(yaml, "CSafeLoader", yaml.SafeLoader)
+    plain = [e.value for e in yaml.parse(document, loader) if isinstance(e, yaml.ScalarEvent) and not e.style]
+    equal([text for text in plain if re.fullmatch(core, text)], [], "plain scalars that are no strings in YAML 1.2")
+    equal(set(document) & set("\x85\u2028\u2029"), set(), "line breaks of only YAML 1.1")
+    by_kubectl = json.loads(kubectl("label", "--local", "-f", "-", "a=b", "-o", "json", stdin=document))
+    for read in yaml.load(document, loader), by_kubectl:
+        equal([text for text in data if read["data"].get(text) != text], [])
+    coxctl("put", "=", "=")
+    equal(yaml.safe_load(coxctl("get", "=", "-o", "yaml"))["value"], "=")
+
+
 def watches() -> None:
     start = str(revision() + 1)
     coxctl("put", "w/1", "one")
@@ -329,6 +366,7 @@ main(
         flags_stand_anywhere,
         variables_select_the_datastore,
         bytes_survive_pipes_and_json,
+        strings_survive_yaml,
         watches,
         locks,
         long_commands_log_in_again,
