@@ -103,9 +103,18 @@ def a_put_without_a_response_is_reported():
 
 def a_rejected_request_is_no_result():
     code, output = cluster.coxctl("bench", "put", "--value-bytes", "10000000", "--clients", "1", check=False)
-    equal((code, "RATE" in output), (1, False), output)
+    equal((code, "RATE" in output, "make room" in output), (1, False, False), output)
     code, output = run(COXCTL, "bench", "--versus", "127.0.0.1:1", "--timeout-ms", "300", check=False)
     equal((code, "coxctl: --versus: 127.0.0.1:1" in output, "Starting" in output), (1, True, False), output)
+
+
+def a_full_datastore_is_reported_with_its_cure():
+    small = Cluster("--members", "1", "--insecure", "--set", "quota-backend-bytes: 1000000")
+    flags = "--operations", "1000", "--value-bytes", "100000", "--clients", "1"
+    code, output = small.coxctl("bench", "put", *flags, check=False)
+    equal(code, 1, output)
+    contains(output, "database space exceeded. It now rejects all puts. To make room, run coxctl compact")
+    small.close()
 
 
 def a_temporary_cluster_is_compared_and_removed():
@@ -126,6 +135,7 @@ main(
         an_interruption_removes_the_keys,
         a_terminal_shows_progress_and_may_go_away,
         a_rejected_request_is_no_result,
+        a_full_datastore_is_reported_with_its_cure,
         a_temporary_cluster_is_compared_and_removed,
         a_put_without_a_response_is_reported,
     ]

@@ -12,7 +12,6 @@
 #include "base/duration.h"
 #include "hosts/lifecycle/local/temporary_cluster.h"
 #include "hosts/lifecycle/progress.h"
-#include "kvstore/errors.h"
 #include "kvstore/proto/rpc.pb.h"
 #include "tools/coxctl/bench/report.h"
 #include "tools/coxctl/store_client.h"
@@ -139,15 +138,7 @@ class Datastore {
             progress.update(count);
             return g_is_interrupted == 0;
         };
-        auto measured = load_.measure(workload, clients, options);
-        if (measured || !measured.error().message.ends_with(kvstore::errors::no_space().message))
-            return measured;
-        return base::Error(
-            measured.error().code,
-            measured.error().message +
-                ". It now rejects all puts. To make room, run coxctl compact with the "
-                "revision from coxctl status, which discards all history, then coxctl "
-                "defrag, and coxctl alarm disarm");
+        return load_.measure(workload, clients, options);
     }
 
     Load load_;

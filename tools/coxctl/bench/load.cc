@@ -8,6 +8,7 @@
 #include "api/codec/wire.h"
 #include "base/blocking.h"
 #include "base/random.h"
+#include "kvstore/errors.h"
 #include "kvstore/mvcc/schema.h"
 #include "kvstore/proto/rpc.pb.h"
 
@@ -88,7 +89,12 @@ class Run {
     void fail(const base::Error& error) {
         if (status_) status_ = error;
     }
-    void fail(const base::Error& error, const net::GrpcChannel& channel) {
+    void fail(base::Error error, const net::GrpcChannel& channel) {
+        if (kvstore::errors::is(error, kvstore::errors::no_space()))
+            error.message +=
+                ". It now rejects all puts. To make room, run coxctl compact with the revision "
+                "from coxctl status, which discards all history, then coxctl defrag, and coxctl "
+                "alarm disarm";
         fail(error.with_context(channel.endpoint().to_string()));
     }
 
