@@ -410,6 +410,20 @@ base::Result<Cluster> Cluster::open_even_if_moved(const std::string& directory) 
     }
 }
 
+base::Status Cluster::start(base::Millis timeout) {
+    for (const auto& member : members_)
+        TRY_VOID(start_member(member));
+    TRY_VOID(start_api_servers());
+    TRY_VOID(wait_ready(timeout));
+    TRY_VOID(start_haproxy());
+    TRY_VOID(wait_api(timeout));
+    TRY_VOID(start_candidates(timeout));
+    // Running hollow nodes do not replace a deleted Node in time.
+    if (daemon("hollow-nodes").pid() != 0) return {};
+    TRY_VOID(start_hollow_nodes());
+    return wait_nodes(timeout);
+}
+
 base::Status Cluster::start_member(const ClusterMember& m) {
     if (daemon(m.name).pid() != 0) return {};
     if (options_.separate)

@@ -114,14 +114,11 @@ class Cluster {
     base::Result<std::vector<std::string>> stop(int signal) const;
     // Whether any member's process exists.
     bool is_running() const;
+    // Starts all that is not running yet, and waits until it is ready. `timeout` is for each wait.
+    base::Status start(base::Millis timeout);
     // Each starts what is not running yet.
     base::Status start_member(const ClusterMember& member);
     base::Status start_process(const ClusterProcess& process);
-    base::Status start_api_servers();
-    // The separate controllers and schedulers, once the API is ready. It waits for their leaders.
-    base::Status start_candidates(base::Millis timeout);
-    base::Status start_haproxy();
-    base::Status start_hollow_nodes();
     // A member, one of processes(), "haproxy" or "hollow-nodes".
     Daemon daemon(const std::string& what) const {
         return Daemon(what, options_.directory + "/" + what);
@@ -133,13 +130,19 @@ class Cluster {
     std::string lease_holder(const ClusterMember& member, const std::string& lease) const;
     // Until every member that runs answers /readyz, or Unavailable.
     base::Status wait_ready(base::Millis timeout) const;
+
+  private:
+    explicit Cluster(ClusterOptions options) : options_(std::move(options)) {}
+    // The steps of start().
+    base::Status start_api_servers();
+    // The separate controllers and schedulers, once the API is ready. It waits for their leaders.
+    base::Status start_candidates(base::Millis timeout);
+    base::Status start_haproxy();
+    base::Status start_hollow_nodes();
     // Until api_url() answers: through the load balancer, where there is one.
     base::Status wait_api(base::Millis timeout) const;
     // Until all hollow nodes have registered, and pods can be created in the default namespace.
     base::Status wait_nodes(base::Millis timeout) const;
-
-  private:
-    explicit Cluster(ClusterOptions options) : options_(std::move(options)) {}
     // The loopback address of the health and metrics ports of the controllers and the scheduler
     // with this index.
     static std::string component_address(std::size_t index);

@@ -53,6 +53,15 @@ def a_failed_start_names_its_cause_and_leaves_nothing() -> None:
     equal((code, leftovers()), (1, []))
 
 
+def it_needs_little_space_and_reports_a_full_disk() -> None:
+    if os.getuid() != 0:
+        raise Skip("mounting a small disk needs root")
+    script = 'mount -t tmpfs -o size=$0 none $TMPDIR && exec "$@" -- true'
+    run("unshare", "-m", "sh", "-c", script, "64m", *RUN)
+    code, text = run("unshare", "-m", "sh", "-c", script, "128k", *RUN, check=False)
+    equal((code, "has 0 MiB of free space" in text), (125, True), text)
+
+
 def nothing_outlives_its_owner() -> None:
     waiting = [*RUN, "--", "sh", "-c", 'echo; exec tail -f "$KUBECONFIG"']
     foreground = [COXCTL, "cluster", "up", "--members=1", "--foreground", "--dir", TEMPORARY / "foreground"]
@@ -127,6 +136,7 @@ main(
     [
         the_command_gets_a_ready_cluster_and_its_own_arguments,
         a_failed_start_names_its_cause_and_leaves_nothing,
+        it_needs_little_space_and_reports_a_full_disk,
         nothing_outlives_its_owner,
         a_chosen_port_is_never_free,
         a_stopped_cluster_with_pools_and_a_dump_is_cloned,

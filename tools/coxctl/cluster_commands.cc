@@ -11,6 +11,7 @@
 
 #include "hosts/lifecycle/cluster.h"
 #include "hosts/lifecycle/local/owned.h"
+#include "hosts/lifecycle/local/temporary_cluster.h"
 #include "hosts/lifecycle/manifests.h"
 #include "hosts/lifecycle/shell.h"
 #include "tools/coxctl/cluster_status.h"
@@ -37,27 +38,19 @@ struct StartFlags {
     bool foreground = false;
 };
 
-base::Status start_cluster(Cluster& cluster, std::vector<Manifest> manifests) {
-    for (const auto& member : cluster.members())
-        TRY_VOID(cluster.start_member(member));
-    TRY_VOID(cluster.start_api_servers());
-    TRY_VOID(cluster.wait_ready(kReadyTimeout));
-    TRY_VOID(cluster.start_haproxy());
-    TRY_VOID(cluster.wait_api(kReadyTimeout));
-    TRY_VOID(cluster.start_candidates(kReadyTimeout));
-    // Running hollow nodes do not replace a deleted Node in time.
-    const bool had_nodes = cluster.daemon("hollow-nodes").pid() != 0;
-    TRY_VOID(cluster.start_hollow_nodes());
-    if (!had_nodes) TRY_VOID(cluster.wait_nodes(kReadyTimeout));
-    return apply_manifests(cluster, std::move(manifests));
+// Gives the Nodes among the objects to the options, and returns the other objects.
+base::Result<std::vector<Manifest>> read_fixture(StartFlags* flags) {
+    TRY(ClusterFixture fixture, ClusterFixture::read(flags->sources));
+    if (!flags->original.empty() && !fixture.nodes.empty())
+        return base::invalid_argument("--manifests: a clone cannot get more Nodes");
+    flags->options.shaped_nodes = std::move(fixture.nodes);
+    return std::move(fixture.manifests);
 }
 
 // Opens, creates or clones it. `is_new` is false if it was there already.
 base::Result<Cluster> prepare_cluster(const StartFlags& flags, bool* is_new) {
     const ClusterOptions& options = flags.options;
     if (!flags.original.empty()) {
-        if (!options.shaped_nodes.empty())
-            return base::invalid_argument("--manifests: a clone cannot get more Nodes");
         TRY(const Cluster source, Cluster::open_even_if_moved(flags.original));
         TRY_VOID(source.copy_to(options.directory));
     }
@@ -106,8 +99,7 @@ base::Status up(StartFlags flags) {
     if (flags.foreground)
         for (const int signal : {SIGINT, SIGTERM, SIGHUP})
             std::signal(signal, [](int) { g_is_stopping = 1; });
-    TRY(ClusterFixture fixture, ClusterFixture::read(flags.sources));
-    flags.options.shaped_nodes = std::move(fixture.nodes);
+    TRY(auto manifests, read_fixture(&flags));
     bool is_new = false;
     TRY(Cluster cluster, prepare_cluster(flags, &is_new));
     const std::string& directory = flags.options.directory;
@@ -119,7 +111,8 @@ base::Status up(StartFlags flags) {
             cluster.members().size(), directory,
             is_new ? "" : " with its original options; the flags for a new cluster are ignored");
     if (flags.foreground) cluster.end_with_this_process(SIGKILL);
-    base::Status outcome = start_cluster(cluster, std::move(fixture.manifests));
+    base::Status outcome = cluster.start(kReadyTimeout);
+    if (outcome) outcome = apply_manifests(cluster, std::move(manifests));
     if (outcome) outcome = announce_and_serve(cluster, flags);
     // A fixture that fails gets no teardown.
     if (!flags.foreground && (outcome || !is_new)) return outcome;
@@ -129,21 +122,15 @@ base::Status up(StartFlags flags) {
 
 // Without a command: until standard input ends. A negative number of hollow nodes is the default.
 base::Result<int> run_with_cluster(StartFlags flags, const std::vector<std::string>& command) {
-    TRY(ClusterFixture fixture, ClusterFixture::read(flags.sources));
-    TRY(const auto directory, OwnedDirectory::make());
+    TRY(auto manifests, read_fixture(&flags));
     ClusterOptions& options = flags.options;
-    options.directory = directory->path();
-    if (options.hollow_nodes < 0) options.hollow_nodes = fixture.nodes.empty() ? 1 : 0;
-    options.shaped_nodes = std::move(fixture.nodes);
-    // All clusters would compete for these fixed ports.
-    options.extra_flags.insert(options.extra_flags.begin(),
-                               {"controllers-secure-port: 0", "scheduler-secure-port: 0"});
-    bool is_new = false;
-    TRY(Cluster cluster, prepare_cluster(flags, &is_new));
-    cluster.end_with_this_process(SIGKILL);
-    TRY_VOID(start_cluster(cluster, std::move(fixture.manifests)));
+    if (options.hollow_nodes < 0) options.hollow_nodes = options.shaped_nodes.empty() ? 1 : 0;
+    TRY(const TemporaryCluster temporary,
+        TemporaryCluster::start({.cluster = options, .original = flags.original, .needed_mib = 1}));
+    const Cluster& cluster = temporary.cluster;
+    TRY_VOID(apply_manifests(cluster, std::move(manifests)));
     ::setenv("KUBECONFIG", cluster.kubeconfig_path().c_str(), 1);
-    ::setenv(kClusterVariable, options.directory.c_str(), 1);
+    ::setenv(kClusterVariable, temporary.directory->path().c_str(), 1);
     if (!command.empty()) return run_owned(command, STDOUT_FILENO);
     fmt::print("{}\n", cluster.kubeconfig_path());
     std::fflush(stdout);

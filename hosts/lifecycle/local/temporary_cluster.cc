@@ -6,31 +6,42 @@
 #include <filesystem>
 
 namespace tools {
+namespace {
 
-base::Result<TemporaryCluster> TemporaryCluster::start(ClusterOptions options) {
+base::Result<Cluster> create_or_clone(const TemporaryClusterOptions& options,
+                                      const std::string& directory) {
+    if (!options.original.empty()) {
+        TRY(const Cluster original, Cluster::open_even_if_moved(options.original));
+        TRY_VOID(original.copy_to(directory));
+        TRY(Cluster clone, Cluster::open_even_if_moved(directory));
+        TRY_VOID(clone.relocate(options.cluster.base_port));
+        return clone;
+    }
+    ClusterOptions fresh = options.cluster;
+    fresh.directory = directory;
+    // All clusters would compete for these fixed ports.
+    fresh.extra_flags.insert(fresh.extra_flags.begin(),
+                             {"controllers-secure-port: 0", "scheduler-secure-port: 0"});
+    return Cluster::create(fresh);
+}
+
+}  // namespace
+
+base::Result<TemporaryCluster> TemporaryCluster::start(const TemporaryClusterOptions& options) {
     constexpr base::Millis kStartTimeout{60'000};
-    constexpr std::uintmax_t kNeededMib = 256;
     TRY(auto directory, OwnedDirectory::make());
-    options.directory = directory->path();
+    const std::filesystem::path path = directory->path();
     // On a full disk, the members would never be ready, and could not even log why.
     std::error_code ec;
-    if (const auto free = std::filesystem::space(options.directory, ec).available >> 20;
-        free < kNeededMib)
+    if (const auto free = std::filesystem::space(path, ec).available >> 20;
+        free < options.needed_mib)
         return base::Error(
             base::Code::kResourceExhausted,
             fmt::format("TMPDIR: {} has {} MiB of free space, but a temporary cluster needs {} MiB",
-                        std::filesystem::path(options.directory).parent_path().string(), free,
-                        kNeededMib));
-    // All clusters would compete for these fixed ports.
-    options.extra_flags.insert(options.extra_flags.begin(),
-                               {"controllers-secure-port: 0", "scheduler-secure-port: 0"});
-    TRY(Cluster cluster, Cluster::create(options));
+                        path.parent_path().string(), free, options.needed_mib));
+    TRY(Cluster cluster, create_or_clone(options, path));
     cluster.end_with_this_process(SIGKILL);
-    for (const ClusterMember& member : cluster.members())
-        TRY_VOID(cluster.start_member(member));
-    TRY_VOID(cluster.wait_ready(kStartTimeout));
-    TRY_VOID(cluster.start_hollow_nodes());
-    TRY_VOID(cluster.wait_nodes(kStartTimeout));
+    TRY_VOID(cluster.start(kStartTimeout));
     return TemporaryCluster{std::move(directory), std::move(cluster)};
 }
 

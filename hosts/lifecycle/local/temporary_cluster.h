@@ -6,11 +6,18 @@
 
 namespace tools {
 
+struct TemporaryClusterOptions {
+    ClusterOptions cluster;  // its directory is ignored
+    std::string original;    // the directory of a cluster to clone instead, or ""
+    // With less free space, the start fails with ResourceExhausted. The default allows for load.
+    std::uintmax_t needed_mib = 256;
+};
+
 // Destroying it kills the cluster and removes its directory.
 struct TemporaryCluster {
-    // Creates and starts it, and waits until its members and hollow nodes are ready. It chooses
-    // the directory, below TMPDIR. The process must have one thread.
-    static base::Result<TemporaryCluster> start(ClusterOptions options);
+    // Creates or clones it below TMPDIR, starts it, and waits until all its processes are ready.
+    // This process must have one thread.
+    static base::Result<TemporaryCluster> start(const TemporaryClusterOptions& options);
 
     std::unique_ptr<OwnedDirectory> directory;
     Cluster cluster;

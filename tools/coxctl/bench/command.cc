@@ -157,7 +157,8 @@ base::Result<Datastore> connect_versus(const Flags& flags) {
 
 base::Result<TemporaryCluster> start_temporary_cluster(bool has_tls) {
     say("Starting a temporary cluster of three members.");
-    TRY(TemporaryCluster out, TemporaryCluster::start({.members = 3, .insecure = !has_tls}));
+    TRY(TemporaryCluster out,
+        TemporaryCluster::start({.cluster = {.members = 3, .insecure = !has_tls}}));
     struct statfs disk {};
     if (::statfs(out.directory->path().c_str(), &disk) == 0 && disk.f_type == TMPFS_MAGIC)
         say("Its data is in memory, where fsync costs nothing. Set TMPDIR to measure a disk.");

@@ -219,7 +219,8 @@ bool Report::has_passed() const {
 }
 
 base::Result<Report> run(const Options& options) {
-    TRY(TemporaryCluster temporary, TemporaryCluster::start({.members = 3, .hollow_nodes = 3}));
+    TRY(TemporaryCluster temporary,
+        TemporaryCluster::start({.cluster = {.members = 3, .hollow_nodes = 3}}));
     Test test(temporary.cluster, options);
     Report report = test.run();
     if (report.has_passed()) return report;
