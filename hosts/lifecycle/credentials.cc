@@ -6,7 +6,9 @@
 
 #include "base/bytes.h"
 #include "base/duration.h"
+#include "base/file.h"
 #include "hosts/kubeconfig.h"
+#include "hosts/lifecycle/cluster.h"
 #include "hosts/lifecycle/host_api.h"
 #include "hosts/lifecycle/host_store.h"
 #include "hosts/lifecycle/progress.h"
@@ -73,6 +75,28 @@ base::Status remove_token(const MasterHost& host, const TokenRow& token) {
     return {};
 }
 
+base::Result<net::CertificateSpec> user_certificate_spec(const KubeconfigRequest& request) {
+    TRY_VOID(check_storable_path("--user", request.user));
+    for (const auto& group : request.groups)
+        TRY_VOID(check_storable_path("--group", group));
+    TRY(const base::Millis ttl, base::parse_duration("--ttl", request.ttl));
+    net::CertificateSpec spec;
+    spec.common_name = request.user;
+    spec.organizations = request.groups;
+    spec.client = true;
+    spec.validity = std::chrono::duration_cast<std::chrono::seconds>(ttl);
+    if (spec.validity.count() < 1) return base::invalid_argument("--ttl must be at least 1s");
+    return spec;
+}
+
+base::Status print_user_kubeconfig(const std::string& server, std::string_view serving_ca,
+                                   const net::KeyPair& user) {
+    TRY(const auto info, net::parse_certificate(user.certificate));
+    fmt::print("{}", hosts::kubeconfig(server, serving_ca, user));
+    say("the certificate expires at {}", utc_text(info.not_after));
+    return {};
+}
+
 }  // namespace
 
 base::Status print_tokens(const MasterHost& host, bool as_json) {
@@ -110,23 +134,23 @@ base::Status delete_all_tokens(const MasterHost& host) {
 }
 
 base::Status print_kubeconfig(const MasterHost& host, const KubeconfigRequest& request) {
-    TRY_VOID(check_storable_path("--user", request.user));
-    for (const auto& group : request.groups)
-        TRY_VOID(check_storable_path("--group", group));
-    TRY(const base::Millis ttl, base::parse_duration("--ttl", request.ttl));
-    net::CertificateSpec spec;
-    spec.common_name = request.user;
-    spec.organizations = request.groups;
-    spec.client = true;
-    spec.validity = std::chrono::duration_cast<std::chrono::seconds>(ttl);
-    if (spec.validity.count() < 1) return base::invalid_argument("--ttl must be at least 1s");
+    TRY(const net::CertificateSpec spec, user_certificate_spec(request));
     TRY(const hosts::Keyring keyring, host.files().open_keyring());
     TRY(const net::KeyPair pair, hosts::issue(keyring.users, spec));
-    TRY(const auto info, net::parse_certificate(pair.certificate));
-    fmt::print("{}", hosts::kubeconfig(host.identity(keyring).api_url,
-                                       hosts::believed(keyring.api_cas()), pair));
-    say("the certificate expires at {}", utc_text(info.not_after));
-    return {};
+    return print_user_kubeconfig(host.identity(keyring).api_url, hosts::believed(keyring.api_cas()),
+                                 pair);
+}
+
+base::Status print_kubeconfig(const Cluster& cluster, const KubeconfigRequest& request) {
+    TRY(const net::CertificateSpec spec, user_certificate_spec(request));
+    if (cluster.insecure())
+        return base::invalid_argument(
+            "this cluster was created with --insecure, so it authenticates no user; use " +
+            cluster.kubeconfig_path());
+    TRY(const net::KeyPair users_ca, net::read_key_pair(cluster.pki("users-ca")));
+    TRY(const net::KeyPair pair, net::issue_certificate(users_ca, spec));
+    TRY(const std::string serving_ca, base::read_file(cluster.pki("ca.crt")));
+    return print_user_kubeconfig(cluster.api_url(), serving_ca, pair);
 }
 
 }  // namespace tools

@@ -8,6 +8,8 @@
 
 namespace tools {
 
+class Cluster;
+
 // Prints the join tokens and the bootstrap tokens, without their secrets.
 base::Status print_tokens(const MasterHost& host, bool as_json);
 // `token` is an ID or a whole token, of either kind. NotFound if there is none.
@@ -21,5 +23,7 @@ struct KubeconfigRequest {
 };
 // Needs only this node's files. InvalidArgument names the flag.
 base::Status print_kubeconfig(const MasterHost& host, const KubeconfigRequest& request);
+// The same for a local cluster. InvalidArgument if it is insecure, and so has no CA.
+base::Status print_kubeconfig(const Cluster& cluster, const KubeconfigRequest& request);
 
 }  // namespace tools

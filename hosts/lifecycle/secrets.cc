@@ -67,18 +67,23 @@ base::Status check_members_support_encryption(const Target& store) {
     return {};
 }
 
-base::Result<SecretsCluster> open_secrets_cluster(const std::string& directory) {
-    TRY(const MasterHost host, MasterHost::open(directory));
-    TRY_VOID(host.check_not_standby());
-    TRY(const Target store, host_target(host));
+SecretsCluster secrets_cluster_at(const Target& store) {
     SecretsCluster cluster;
-    TRY(cluster.cluster_key, host.files().cluster_key());
     cluster.call = [connection = std::make_shared<StoreConnection>(store)](
                        const char* path, const std::string& request) {
         return connection->call(path, request);
     };
     cluster.check_members = [store] { return check_members_support_encryption(store); };
     cluster.report = [](const std::string& line) { say("{}", line); };
+    return cluster;
+}
+
+base::Result<SecretsCluster> open_secrets_cluster(const std::string& directory) {
+    TRY(const MasterHost host, MasterHost::open(directory));
+    TRY_VOID(host.check_not_standby());
+    TRY(const Target store, host_target(host));
+    SecretsCluster cluster = secrets_cluster_at(store);
+    TRY(cluster.cluster_key, host.files().cluster_key());
     return cluster;
 }
 
@@ -94,6 +99,30 @@ base::Status save_local_keyring(const std::string& directory) {
         return {};
     };
     TRY_VOID(change_keyring(host, check));
+    return {};
+}
+
+base::Status print_keys_and_counts(const SecretsCluster& cluster, const hosts::SecretKeys& keys,
+                                   bool json) {
+    using Mode = hosts::SecretKeys::Mode;
+    TRY(const auto counts, count_secrets(cluster));
+    const bool encrypts = keys.mode == Mode::kEncrypting;
+    const char* state = keys.mode == Mode::kOff ? "disabled" : "disabling";
+    if (encrypts) state = "enabled";
+    const std::string key = encrypts ? keys.keys.front().name : "";
+    if (json) {
+        const boost::json::object status{
+            {"encryption", state}, {"key", key}, {"secrets", boost::json::value_from(counts)}};
+        fmt::print("{}\n", boost::json::serialize(status));
+        return {};
+    }
+    fmt::print("encryption: {}\n", state);
+    if (encrypts) fmt::print("key: {}\n", key);
+    fmt::print("{:<36} {:>8}\n", "STORED AS", "SECRETS");
+    for (const auto& [storage, count] : counts)
+        fmt::print("{:<36} {:>8}\n", storage, count);
+    say("If --encryption-provider-config encrypts Secrets, writes use its provider instead of the "
+        "cluster's keys.");
     return {};
 }
 
@@ -142,28 +171,13 @@ base::Status run_secrets_command(const std::string& directory, const std::string
 }
 
 base::Status print_secrets_status(const std::string& directory, bool json) {
-    using Mode = hosts::SecretKeys::Mode;
     TRY(const SecretsCluster cluster, open_secrets_cluster(directory));
     TRY(const hosts::SecretKeys keys, read_secret_keys(cluster));
-    TRY(const auto counts, count_secrets(cluster));
-    const bool encrypts = keys.mode == Mode::kEncrypting;
-    const char* state = keys.mode == Mode::kOff ? "disabled" : "disabling";
-    if (encrypts) state = "enabled";
-    const std::string key = encrypts ? keys.keys.front().name : "";
-    if (json) {
-        const boost::json::object status{
-            {"encryption", state}, {"key", key}, {"secrets", boost::json::value_from(counts)}};
-        fmt::print("{}\n", boost::json::serialize(status));
-        return {};
-    }
-    fmt::print("encryption: {}\n", state);
-    if (encrypts) fmt::print("key: {}\n", key);
-    fmt::print("{:<36} {:>8}\n", "STORED AS", "SECRETS");
-    for (const auto& [storage, count] : counts)
-        fmt::print("{:<36} {:>8}\n", storage, count);
-    say("If --encryption-provider-config encrypts Secrets, writes use its provider instead of the "
-        "cluster's keys.");
-    return {};
+    return print_keys_and_counts(cluster, keys, json);
+}
+
+base::Status print_secrets_status(const Target& store, bool json) {
+    return print_keys_and_counts(secrets_cluster_at(store), hosts::SecretKeys(), json);
 }
 
 base::Status print_secrets_configuration(const std::string& directory) {

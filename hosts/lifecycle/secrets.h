@@ -5,6 +5,7 @@
 
 #include "hosts/lifecycle/engine/rolling_change.h"
 #include "hosts/lifecycle/secret_rotation.h"
+#include "kvstore/admin/store_call.h"
 
 namespace tools {
 
@@ -15,6 +16,8 @@ base::Status run_secrets_command(const std::string& directory, const std::string
 // The same within another operation.
 base::Status run_secrets_change(const std::string& directory, SecretsChange change);
 base::Status print_secrets_status(const std::string& directory, bool json);
+// The same for a datastore without a keyring, as that of a local cluster is.
+base::Status print_secrets_status(const Target& store, bool json);
 // Prints the cluster's keys as an EncryptionConfiguration.
 base::Status print_secrets_configuration(const std::string& directory);
 

@@ -10,11 +10,12 @@ import signal
 import subprocess
 import tarfile
 
-from harness import COXCTL, KUBECTL, Cluster, contains, equal, eventually, kubectl_env, main, run
+from harness import COXCTL, KUBECTL, SOURCE, Cluster, contains, equal, eventually, kubectl, kubectl_env, main, run
 from terminals import on_terminal
 
 cluster = Cluster("--hollow-nodes", "1")
 directory = pathlib.Path(cluster.dir)
+NO_HOST = {"COXSWAIN_HOST_DIR": cluster.root + "/no-host"}
 
 
 def findings(of: Cluster, timeout: str = "60s") -> list[dict]:
@@ -41,21 +42,67 @@ def pid_of(name: str) -> int:
 def one_flag_and_one_variable_name_it() -> None:
     cluster.kubectl("run", "web", "--image", "nginx")
     variables = {"COXCTL_CLUSTER_DIR": cluster.dir, "KUBECONFIG": "/missing", "COXCTL_ENDPOINTS": "nonsense"}
+    variables |= NO_HOST
     for command, word in (
         (["status"], "leader=true"),
         (["list", "/registry/pods/"], "default/web"),
         (["top", "-o", "json"], "controllerManager"),
         (["explain-scheduling", "web"], "hollow-node-0"),
+        (["certs", "status"], f"{cluster.dir}/pki/m3.crt"),
+        (["secrets", "status"], "encryption: disabled"),
+        (["kubeconfig", "create", "--user", "ann"], cluster.status()["server"]),
     ):
         contains(run(COXCTL, *command, env=variables), word)
-        contains(run(COXCTL, "--cluster", cluster.dir, *command, env={"COXCTL_CLUSTER_DIR": "/missing"}), word)
+        contains(
+            run(COXCTL, "--cluster", cluster.dir, *command, env={**NO_HOST, "COXCTL_CLUSTER_DIR": "/missing"}), word
+        )
     contains(run(COXCTL, "doctor", "--timeout", "60s", env=variables), "The cluster is healthy.")
-    host = {"COXSWAIN_HOST_DIR": cluster.root + "/no-host"}
-    for command in (["stop", "--cluster", cluster.dir], ["--cluster", cluster.dir, "token", "create"]):
-        code, text = run(COXCTL, *command, env=host, check=False)
-        equal(code != 0, True)
-        contains(text, "does not work on a local cluster")
-    contains(run(COXCTL, "certs", "status", env={**variables, **host}, check=False)[1], "acts on this host")
+
+
+def every_command_takes_the_flag_or_says_why_not() -> None:
+    local = "doctor top explain-scheduling get list put del watch txn lock lease user role auth member compact status"
+    local += " hash move-leader defrag alarm import bench cluster"
+    also_local = "snapshot save", "kubeconfig create", "certs status", "secrets status"
+    reasons = {"cluster chaos": "temporary cluster", "snapshot status": "a file", "snapshot restore": "a file"}
+    names = re.findall(r"^##+ coxctl (.*)", (SOURCE / "docs/reference/coxctl.md").read_text(), re.M)
+    for name in names:
+        if name not in ("standby", "migrate") and any(other.startswith(name + " ") for other in names):
+            continue
+        if name not in reasons and (name.split()[0] in local.split() or name in also_local):
+            contains(run(COXCTL, *name.split(), "--help"), "--cluster")
+            continue
+        # The invalid flag keeps a command from running even if it accepted the other one.
+        code, text = run(COXCTL, "--cluster", cluster.dir, *name.split(), "--no-such-flag", env=NO_HOST, check=False)
+        equal((code, reasons.get(name, "is only for hosts") in text), (109, True), f"{name}: {text}")
+
+
+def the_variable_is_never_ignored_silently() -> None:
+    variables = {"COXCTL_CLUSTER_DIR": cluster.dir, **NO_HOST}
+    for command in ["certs", "renew"], ["secrets", "rotate"], ["wake-clients", "--socket", cluster.root + "/none"]:
+        contains(run(COXCTL, *command, env=variables, check=False)[1], "acts on this host")
+    for command in ["certs", "status"], ["secrets", "status"], ["kubeconfig", "create", "--user", "ann"]:
+        code, text = run(COXCTL, *command, env={**NO_HOST, "COXCTL_CLUSTER_DIR": cluster.root}, check=False)
+        equal((code, "COXCTL_CLUSTER_DIR: " in text), (1, True), text)
+        code, text = run(COXCTL, *command, "--dir", NO_HOST["COXSWAIN_HOST_DIR"], env=variables, check=False)
+        equal((code, "no-host" in text), (1, True), text)
+
+
+def credentials_of_a_local_cluster() -> None:
+    # What this host runs is of no concern to them.
+    host, own = cluster.root + "/scheduler", cluster.root + "/store"
+    run(COXCTL, "separate", "init", "--dir", own, "--store=a=127.0.0.1", "--name=a", "--api-address=127.0.0.1")
+    run(COXCTL, "separate", "issue", "scheduler", "--dir", own, "--to", host)
+    how = {"env": {"COXSWAIN_HOST_DIR": host}}
+    cluster.coxctl("doctor", "--timeout", "60s", **how)
+    config = pathlib.Path(cluster.root, "ann.kubeconfig")
+    config.write_text(cluster.coxctl("kubeconfig", "create", "--user", "ann", "--group", "dev", **how))
+    user = json.loads(kubectl("auth", "whoami", "-o", "json", config=str(config)))["status"]["userInfo"]
+    equal((user["username"], user["groups"]), ("ann", ["dev", "system:authenticated"]))
+    rows = json.loads(cluster.coxctl("certs", "status", "-o", "json", **how))["certificates"]
+    equal({row["file"] for row in rows}, set(map(str, directory.glob("pki/*.crt"))))
+    contains(cluster.coxctl("certs", "status", **how), "\nuser CA ")
+    cluster.kubectl("create", "secret", "generic", "one")
+    equal(json.loads(cluster.coxctl("secrets", "status", "-o", "json", **how))["secrets"], {"plaintext": 1})
 
 
 def certificates_have_flags_and_variables() -> None:
@@ -180,6 +227,9 @@ def doctor_cures_a_single_member() -> None:
 main(
     [
         one_flag_and_one_variable_name_it,
+        every_command_takes_the_flag_or_says_why_not,
+        the_variable_is_never_ignored_silently,
+        credentials_of_a_local_cluster,
         certificates_have_flags_and_variables,
         objects_are_yaml,
         a_lock_outlives_its_member,

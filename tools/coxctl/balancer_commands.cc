@@ -106,6 +106,7 @@ base::Status print_keepalived_config() {
 }
 
 base::Status wake() {
+    note_ignored_cluster();
     TRY(const std::size_t count, wake_clients(flags.socket));
     fmt::print("notified {} connections\n", count);
     return {};

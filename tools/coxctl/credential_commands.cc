@@ -2,6 +2,7 @@
 
 #include <CLI/CLI.hpp>
 
+#include "hosts/lifecycle/cluster.h"
 #include "hosts/lifecycle/credentials.h"
 #include "hosts/lifecycle/revocation.h"
 #include "tools/coxctl/host_commands.h"
@@ -32,10 +33,20 @@ void add_credential_commands(CLI::App& app, int* exit_code) {
         ->add_option("id", argument, "ID of the token, or the whole token.")
         ->required();
 
+    auto* kubeconfig =
+        app.add_subcommand("kubeconfig", "Issue credentials for the Kubernetes API.");
+    const auto issue = []() -> base::Status {
+        if (!local_cluster_directory().empty()) {
+            TRY(const Cluster cluster, open_local_cluster());
+            return print_kubeconfig(cluster, request);
+        }
+        TRY(const MasterHost host, MasterHost::open(directory));
+        return print_kubeconfig(host, request);
+    };
     auto* create =
-        add(app.add_subcommand("kubeconfig", "Issue credentials for the Kubernetes API."), "create",
-            "Print a kubeconfig with a new client certificate.",
-            [](const auto& host) { return print_kubeconfig(host, request); });
+        host_command(*kubeconfig->require_subcommand(1), exit_code, "create",
+                     "Print a kubeconfig with a new client certificate.", issue, &directory);
+    add_cluster_option(create);
     create->add_option("--user", request.user, "Name of the user.")->required();
     create->add_option("--group", request.groups, "Group of the user. Repeat it for several.");
     create->add_option("--ttl", request.ttl, "Lifetime of the certificate, as a duration.")

@@ -70,6 +70,19 @@ constexpr TextPair kSynonyms[] = {
     {"coxctl init --control-plane-endpoint", "--api-address"},
 };
 
+// Why the commands whose names start with these words reject --cluster. The first match counts.
+constexpr TextPair kWithoutCluster[] = {
+    {"coxctl cluster chaos", "this command always starts a temporary cluster of its own."},
+    {"coxctl snapshot status", "this command works on a file, and not on a cluster."},
+    {"coxctl snapshot restore", "this command works on a file, and not on a cluster."},
+    {"coxctl secrets",
+     "this command is only for hosts, because a local cluster has no keyring. To encrypt its "
+     "Secrets, create it with --set \"encryption-provider-config: FILE\"."},
+    {"coxctl",
+     "this command is only for hosts, and does not work on a local cluster. coxctl cluster --help "
+     "lists the commands that start, stop and copy one."},
+};
+
 std::string help_row(const std::string& name, const std::string& text, std::size_t column) {
     constexpr std::size_t kWidth = 100;
     std::string out, line = name;
@@ -185,11 +198,9 @@ int explain_error(const CLI::App& app, const CLI::ParseError& error) {
     }
     std::string word = unknown_words(*command).front();
     word.resize(std::min(word.size(), word.find('=')));
-    if (word == "--cluster" && !lacks_command && !path.starts_with("coxctl cluster")) {
-        fmt::print(stderr,
-                   "{}: --cluster: this command does not work on a local cluster. coxctl cluster "
-                   "--help lists those that start, stop and copy one.\n",
-                   path);
+    for (const auto& [start, reason] : kWithoutCluster) {
+        if (word != "--cluster" || lacks_command || !path.starts_with(start)) continue;
+        fmt::print(stderr, "{}: --cluster: {}\n", path, reason);
         return int(CLI::ExitCodes::ExtrasError);
     }
     int code = int(CLI::ExitCodes::RequiredError);

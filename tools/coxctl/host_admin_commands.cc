@@ -13,6 +13,7 @@
 #include "base/file.h"
 #include "client/kubeconfig.h"
 #include "hosts/api_names.h"
+#include "hosts/lifecycle/cluster.h"
 #include "hosts/lifecycle/engine/joint_change.h"
 #include "hosts/lifecycle/host_store.h"
 #include "hosts/lifecycle/http_call.h"
@@ -90,7 +91,32 @@ struct Row {
     net::CertificateInfo info;
 };
 
-base::Result<std::vector<Row>> certificates(const MasterHost& host) {
+base::Result<std::vector<Row>> local_certificates() {
+    TRY(const Cluster cluster, open_local_cluster());
+    std::vector<Row> out;
+    if (cluster.insecure()) return out;
+    std::vector<std::pair<const char*, std::string>> files;
+    for (const ClusterMember& member : cluster.members())
+        files.emplace_back("master", member.name);
+    for (const ClusterProcess& process : cluster.processes())
+        if (!process.lease.empty()) files.emplace_back("component", process.name);
+    files.insert(files.end(), {{"administrator", "kubernetes-admin"}, {"datastore client", "admin"}});
+    // It is missing if the members' settings name another one.
+    if (base::read_file(cluster.pki("kubelet-client.crt")))
+        files.emplace_back("kubelet client", "kubelet-client");
+    files.insert(files.end(), {{"authority of masters", "ca"}, {"authority of users", "users-ca"}});
+    for (const auto& [what, name] : files) {
+        const std::string file = cluster.pki(name + ".crt");
+        TRY(const std::string pem, base::read_file(file));
+        auto info = net::parse_certificate(pem);
+        if (!info) return info.error().with_context(file);
+        out.push_back({what, file, std::move(*info)});
+    }
+    return out;
+}
+
+base::Result<std::vector<Row>> host_certificates() {
+    TRY(const MasterHost host, this_host());
     std::vector<Row> out;
     const auto add = [&out](const char* what, const std::string& file,
                             std::string_view pem) -> base::Status {
@@ -138,8 +164,7 @@ base::Result<std::vector<Row>> certificates(const MasterHost& host) {
 }
 
 base::Status certs_status() {
-    TRY(const MasterHost host, this_host());
-    TRY(const auto rows, certificates(host));
+    TRY(const auto rows, local_cluster_directory().empty() ? host_certificates() : local_certificates());
     const auto now = hosts::Clock::now();
     const auto days = [&](const Row& row) {
         return std::chrono::duration_cast<std::chrono::hours>(row.info.not_after - now).count() /
@@ -272,6 +297,15 @@ base::Status certs_renew() {
     return host.runs() && !host.is_standby() ? wait_until_served(host, keyring) : base::Status();
 }
 
+// --- secrets
+
+base::Status secrets_status() {
+    if (local_cluster_directory().empty()) return print_secrets_status(flags.directory, as_json());
+    TRY(const Cluster cluster, open_local_cluster());
+    TRY(const Target store, target_of(cluster));
+    return print_secrets_status(store, as_json());
+}
+
 // --- the runbook
 
 // The masters, as far as this one knows them: it must not take a majority to read what to do.
@@ -374,8 +408,8 @@ void add_host_admin_commands(CLI::App& app, int* exit_code) {
     auto* certs = app.add_subcommand(
         "certs", "Inspect and renew the certificates of this control-plane node.");
     certs->require_subcommand(1);
-    command(*certs, "status", "List the certificates with their purposes and expiry dates.",
-            certs_status);
+    add_cluster_option(command(*certs, "status", "List the certificates with their purposes and expiry dates.",
+            certs_status));
     auto* renew = command(*certs, "renew",
                           "Renew this node's certificates now. A running control plane also renews "
                           "them automatically.",
@@ -401,8 +435,8 @@ void add_host_admin_commands(CLI::App& app, int* exit_code) {
 
     auto* secrets = app.add_subcommand("secrets", "Manage the encryption of Secrets at rest.");
     secrets->require_subcommand(1);
-    command(*secrets, "status", "Show the current key and how the Secrets are stored.",
-            [] { return print_secrets_status(flags.directory, as_json()); });
+    add_cluster_option(command(*secrets, "status", "Show the current key and how the Secrets are stored.",
+            secrets_status));
     for (const auto& one :
          {std::pair("enable", "Turn encryption on and encrypt the existing Secrets."),
           {"rotate", "Create a new key and re-encrypt all Secrets with it."},

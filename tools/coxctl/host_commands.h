@@ -31,7 +31,10 @@ void add_snapshot_list_command(CLI::App& snapshot, int* exit_code);
 
 // --timeout, whose default is `*value`.
 CLI::Option* add_timeout_option(CLI::App* command, base::Millis* value, const char* help);
-// A command with the flag --dir, the host's directory.
+// Warns on standard error if COXCTL_CLUSTER_DIR is set. For a command that is only for hosts.
+void note_ignored_cluster();
+// A command with the flag --dir, the host's directory. If it also gets add_cluster_option(), `run`
+// must prefer local_cluster_directory(). Otherwise it calls note_ignored_cluster().
 CLI::App* host_command(CLI::App& parent, int* exit_code, const char* name, const char* help,
                        std::function<base::Status()> run, std::string* directory);
 struct JoinOptions;

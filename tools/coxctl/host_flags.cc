@@ -31,15 +31,20 @@ base::Status check_applies(const std::string& parent, const std::string& name,
 
 }  // namespace
 
+void note_ignored_cluster() {
+    if (const char* local = std::getenv("COXCTL_CLUSTER_DIR"); local != nullptr && *local != '\0')
+        say("note: this command acts on this host, and not on the local cluster in "
+            "COXCTL_CLUSTER_DIR");
+}
+
 CLI::App* host_command(CLI::App& parent, int* exit_code, const char* name, const char* help,
                        std::function<base::Status()> run, std::string* directory) {
     const auto run_on_host = [&parent, name, directory, run = std::move(run)]() -> base::Status {
-        TRY_VOID(check_applies(parent.get_name(), name, *directory));
-        const char* local = std::getenv("COXCTL_CLUSTER_DIR");
-        if (local != nullptr && *local != '\0' && !has_flag("--dir") &&
+        if (local_cluster_directory().empty())
+            TRY_VOID(check_applies(parent.get_name(), name, *directory));
+        if (!has_flag("--dir") &&
             parent.get_subcommand(name)->get_option_no_throw("--cluster") == nullptr)
-            say("note: this command acts on this host, and not on the local cluster in "
-                "COXCTL_CLUSTER_DIR");
+            note_ignored_cluster();
         return run();
     };
     auto* sub = file_command(parent, exit_code, name, help, run_on_host);

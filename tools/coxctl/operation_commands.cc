@@ -199,7 +199,7 @@ void add_operation_commands(CLI::App& app, int* exit_code) {
     add_addon_commands(app, exit_code, given);
     file_command(app, exit_code, "worker",
                  "Run this worker's node programs. coxctl start runs this as a service.",
-                 serve_worker);
+                 [] { return note_ignored_cluster(), serve_worker(); });
     host_command(
         app, exit_code, "vip",
         "Run HAProxy and keepalived for the cluster's VIP. coxctl start runs this as a service.",
