@@ -2,15 +2,20 @@
 """coxctl on a local cluster: its flag and variable, Kubernetes objects as YAML, and doctor with its cures."""
 
 import base64
+import contextlib
+import copy
 import json
 import os
 import pathlib
 import re
+import shutil
 import signal
 import subprocess
 import tarfile
+from collections.abc import Iterator
 
-from harness import COXCTL, KUBECTL, SOURCE, Cluster, contains, equal, eventually, kubectl, kubectl_env, main, run
+from harness import COXCTL, KUBECTL, SOURCE, Cluster, contains, equal, eventually, grpc, kubectl, kubectl_env, main, run
+from stores import Store
 from terminals import on_terminal
 
 cluster = Cluster("--hollow-nodes", "1")
@@ -23,16 +28,28 @@ def findings(of: Cluster, timeout: str = "60s") -> list[dict]:
     return json.loads(text)["findings"]
 
 
-def cure(of: Cluster, check: str, timeout: str = "60s") -> None:
+def cure(of: Cluster, check: str, timeout: str = "60s") -> str:
     """Runs the command in the cure of that check's finding."""
     found = eventually(check, lambda: [f for f in findings(of, timeout) if f["check"] == check], seconds=120)
     command = re.search(r"[Rr]un (.*?)\.(?: |$)", found[0]["cure"]).group(1)
     tools = os.pathsep.join([os.path.dirname(COXCTL), os.path.dirname(KUBECTL), os.environ["PATH"]])
-    run("sh", "-c", command, env={**kubectl_env(os.devnull), "PATH": tools}, timeout=120)
+    return run("sh", "-c", command, env={**kubectl_env(os.devnull), "PATH": tools}, timeout=120)
 
 
 def recovers(of: Cluster) -> None:
     eventually("the cluster is healthy", lambda: of.coxctl("doctor", "--timeout", "60s"), seconds=90, pause=1)
+
+
+@contextlib.contextmanager
+def cured_copy(of: Cluster, check: str) -> Iterator[Cluster]:
+    """The cluster that the cure creates."""
+    clone = copy.copy(of)
+    clone.dir += "-copy"
+    try:
+        cure(of, check)
+        yield clone
+    finally:
+        clone.cluster("down", check=False)
 
 
 def pid_of(name: str) -> int:
@@ -187,19 +204,100 @@ def doctor_cures_what_the_api_shows() -> None:
     cure(cluster, "quarantine")
     cluster.kubectl("cordon", "hollow-node-0")
     cure(cluster, "nodes")
+    service = {"namespace": "default", "name": "gone"}
+    served = {"service": service, "group": "a.test", "version": "v1", "groupPriorityMinimum": 1, "versionPriority": 1}
+    hook = {
+        "name": "b.a.test",
+        "clientConfig": {"service": service},
+        "sideEffects": "None",
+        "admissionReviewVersions": ["v1"],
+    }
+    hook["rules"] = [{"apiGroups": [""], "apiVersions": ["v1"], "resources": ["secrets"], "operations": ["CREATE"]}]
+    for check, group, kind, fields in (
+        ("apiservice", "apiregistration", "APIService", {"spec": served}),
+        ("webhook", "admissionregistration", "ValidatingWebhookConfiguration", {"webhooks": [hook]}),
+    ):
+        broken = {"apiVersion": group + ".k8s.io/v1", "kind": kind, "metadata": {"name": "v1.a.test"}, **fields}
+        cluster.kubectl("create", "--validate=false", "-f-", stdin=json.dumps(broken))
+        contains(cure(cluster, check), "deleted")
+    node = {"apiVersion": "v1", "kind": "Node", "metadata": {"name": "unready"}}
+    node["status"] = {"conditions": [{"type": "Ready", "status": "False"}]}
+    cluster.kubectl("create", "--validate=false", "-f-", stdin=json.dumps(node))
+    contains(cure(cluster, "nodes"), "Conditions:")
+    cluster.kubectl("delete", "node", "unready")
     recovers(cluster)
     cluster.coxctl("doctor", "--timeout", "60s", "--bundle", cluster.root + "/support.tar.gz")
     with tarfile.open(cluster.root + "/support.tar.gz") as archive:
         equal([os.path.basename(name) for name in archive.getnames()], ["findings.json", "m1.log", "m2.log", "m3.log"])
+
+
+def doctor_cures_an_isolated_member() -> None:
+    config = directory / "m3/config.yaml"
+    settings = config.read_text()
+    cluster.cluster("kill-member", "m3")
+    config.write_text(settings.replace("listen-peer: 127.0.0.1:", "listen-peer: 127.0.0.3:"))
+    cluster.cluster("start-member", "m3")
+    eventually("it has read that", lambda: "isolated" in [f["check"] for f in findings(cluster, "3s")], seconds=120)
+    config.write_text(settings)
+    cure(cluster, "isolated", "3s")
+    recovers(cluster)
+
+
+def doctor_cures_different_and_lost_data() -> None:
+    """No two of them agree, so none repairs itself."""
+    cluster.cluster("down")
+    settings = (directory / "m1/config.yaml").read_text()
+    peers, token = re.findall(r"^  - (m\d=.*)", settings, re.M), re.search(r'cluster-token: "(.*)"', settings)[1]
+    for name in "m1", "m2", "m3":
+        source = Store(name).start()
+        source.ready()
+        run(COXCTL, "put", "key", name, "--endpoints", source.client)
+        run(COXCTL, "snapshot", "save", directory / f"{name}.db", "--endpoints", source.client)
+        source.stop()
+        data, other = directory / name / "data", directory / name / "other"
+        shutil.rmtree(data)
+        flags = "--name", name, "--initial-cluster", ",".join(peers), "--initial-cluster-token", token
+        run(COXCTL, "snapshot", "restore", directory / "m1.db", "--data-dir", data, *flags)
+        run(COXCTL, "snapshot", "restore", directory / f"{name}.db", "--data-dir", other, *flags)
+        shutil.rmtree(data / "db")
+        shutil.move(other / "db", data)
+    cluster.cluster("up")
+    with cured_copy(cluster, "hash") as clone:
+        recovers(clone)
+        # A clone's Raft log cannot rebuild its database.
+        for name in "m1", "m2", "m3":
+            clone.cluster("kill-member", name)
+        shutil.rmtree(clone.dir + "/m3/data/db")
+        clone.cluster("start-member", "m3")
+        cure(clone, "repair", "3s")
+        recovers(clone)
     cluster.close()
 
 
 def doctor_cures_a_single_member() -> None:
     single = Cluster("--members", "1", "--insecure", "--set", "quota-backend-bytes: 3000000")
+    contains(single.coxctl("kubeconfig", "create", "--user", "ann", check=False)[1], "--insecure")
+    equal(json.loads(single.coxctl("certs", "status", "-o", "json")), {"certificates": []})
+    config = pathlib.Path(single.dir, "m1/config.yaml")
+    while json.loads(single.coxctl("status", "-o", "json"))["members"][0]["db_size"] < 2_500_000:
+        single.coxctl("put", "filler", stdin=os.urandom(100_000).hex())
+    config.write_text(config.read_text().replace("bytes: 3000000", "bytes: 5000000"))
+    cure(single, "quota", "5s")
+    recovers(single)
     while single.coxctl("put", "filler", stdin="x" * 500_000, check=False)[0] == 0:
         pass
-    config = pathlib.Path(single.dir, "m1/config.yaml")
-    config.write_text(config.read_text().replace("3000000", "300000000"))
+    config.write_text(config.read_text().replace("bytes: 5000000", "bytes: 300000000"))
+    cure(single, "alarm", "5s")
+    recovers(single)
+    facts = single.status()["members"][0]
+    # An AlarmRequest that activates CORRUPT for this member, whose ID is a varint.
+    varint = bytes(int(facts["id"], 16) >> shift & 0x7F | (0x80 if shift < 63 else 0) for shift in range(0, 64, 7))
+    grpc(
+        facts["client"].removeprefix("http://"),
+        "/etcdserverpb.Maintenance/Alarm",
+        b"\x08\x01\x10" + varint + b"\x18\x02",
+    )
+    contains(single.coxctl("alarm", "list"), "CORRUPT")
     cure(single, "alarm", "5s")
     recovers(single)
     member = single.status()["members"][0]["pid"]
@@ -212,11 +310,8 @@ def doctor_cures_a_single_member() -> None:
     equal(single.coxctl("doctor", check=False)[0], 1)
     cure(single, "quorum")
     os.remove(single.kubeconfig)
-    try:
-        cure(single, "endpoint")
-        contains(run(COXCTL, "doctor", "--timeout", "60s", "--dir", single.dir + "-copy"), "healthy")
-    finally:
-        run(COXCTL, "cluster", "down", "--dir", single.dir + "-copy", check=False)
+    with cured_copy(single, "endpoint") as clone:
+        contains(run(COXCTL, "doctor", "--timeout", "60s", "--dir", clone.dir), "healthy")
     single.cluster("down")
     os.rename(single.dir, single.dir + "-moved")
     single.dir += "-moved"
@@ -235,6 +330,8 @@ main(
         a_lock_outlives_its_member,
         doctor_cures_members_and_the_quorum,
         doctor_cures_what_the_api_shows,
+        doctor_cures_an_isolated_member,
+        doctor_cures_different_and_lost_data,
         doctor_cures_a_single_member,
     ]
 )
