@@ -18,6 +18,7 @@ import tempfile
 import threading
 
 from harness import BUILD, COXCTL, KUBECTL, SOURCE, Failure, Missing, Skip, contains, equal, eventually, free_port, main, run
+from readme_blocks import INSTALL
 
 root = pathlib.Path(tempfile.mkdtemp(prefix="coxswain-test-"))
 atexit.register(shutil.rmtree, root, ignore_errors=True)
@@ -145,7 +146,7 @@ def the_package_is_made_of_what_is_built():
 
 
 def it_starts_nothing_by_itself():
-    install("old")
+    machine.run(f"cd $(mktemp -d) && cp /mnt/{packages['old'].name} . && {INSTALL}", stdin="", timeout=120)
     contains(machine.run("dpkg -s coxswain"), "Status: install ok installed")
     equal(master(), [])
     contains(machine.run("cat /usr/lib/systemd/system/coxswain.service"), "ExecStart=/usr/bin/coxswain server --config /etc/coxswain/config.yaml")

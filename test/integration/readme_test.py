@@ -1,24 +1,16 @@
 #!/usr/bin/env python3
-"""Each of README's examples runs as it is printed, and prints what README shows."""
+"""Each of README's examples runs as it is printed, and prints what README shows. Of the commands for a real host,
+package_test.py executes the installation, and worker_node_test.py the initialization."""
 
 import atexit
 import os
 import pathlib
 import re
 
-from harness import BUILD, COXCTL, KUBECTL, SOURCE, Failure, equal, main, require, run, scratch
+from harness import BUILD, COXCTL, KUBECTL, SOURCE, Failure, contains, equal, main, require, run, scratch
+from readme_blocks import BLOCKS, NODE_PACKAGE, PACKAGE, TEST, UP
 
 require(KUBECTL, "haproxy")
-BLOCKS = re.findall(r"^```(\w*)\n(.*?)^```$", (SOURCE / "README.md").read_text(), re.S | re.M)
-# The commands of the sh blocks, which build or install, and the test that runs each.
-RUN_ELSEWHERE = {
-    "tools/dev up": ".ci/run",
-    "tools/dev test": ".ci/run",
-    "tools/dev package": "test/integration/package_test.py",
-    "tools/dev node": "test/conformance/nodes/tutorial.py",
-    "apt install ./coxswain*.deb": "test/conformance/nodes/tutorial.py",
-    "coxctl init --worker": "test/integration/worker_node_test.py",
-}
 clone = pathlib.Path(scratch(), "coxswain")
 
 
@@ -40,11 +32,12 @@ def examples():
                 yield exports, command, shown
 
 
-def each_block_is_run():
+def the_build_commands_exist():
+    """A test cannot run them, because they would rebuild the programs under test."""
     equal({language for language, _ in BLOCKS}, {"sh", "console"})
-    commands = [line.split(" #")[0].strip() for kind, block in BLOCKS if kind == "sh" for line in block.splitlines()]
-    equal(commands, list(RUN_ELSEWHERE))
-    equal([test for test in RUN_ELSEWHERE.values() if not (SOURCE / test).exists()], [])
+    for line in UP, TEST, PACKAGE, NODE_PACKAGE:
+        program, command = line.split("#")[0].split()
+        contains(run(SOURCE / program, "help"), f"\n  {command} ")
 
 
 def the_examples_print_what_is_shown():
@@ -68,4 +61,4 @@ def the_examples_print_what_is_shown():
     equal((clone / "build/demo").exists(), False, "the last example removes the cluster")
 
 
-main([each_block_is_run, the_examples_print_what_is_shown])
+main([the_build_commands_exist, the_examples_print_what_is_shown])

@@ -9,8 +9,9 @@ import sys
 import threading
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "conformance/nodes"))
-from harness import SOURCE, contains, equal, eventually, kubectl, main, require, run
+from harness import BUILD, SOURCE, contains, equal, eventually, kubectl, main, require, run
 from node_host import DISKS, OWN, STATE, NodeHost, join_line
+from readme_blocks import INIT
 
 # isort: split
 from hosts import isolate
@@ -64,7 +65,7 @@ def a_flanneld_that_needs_iptables_is_reported() -> None:
 
 
 def init_ends_with_a_ready_node() -> None:
-    printed.append(first.coxctl("init", "--worker", "--set=shutdown-delay-duration: 0s"))
+    printed.append(first.sh(f"PATH={BUILD}/tools:$PATH\n{INIT}", timeout=300))
     contains(first.run("nft", "list", "ruleset"), "10.96.0.1 ")
     equal(first.kubectl("get", "nodes", "--no-headers").split()[:3], ["a", "Ready", "control-plane"])
     contains(first.create("networking.k8s.io/v1", "NetworkPolicy", "p", spec={}), "NetworkPolicy is not enforced")
