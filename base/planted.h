@@ -37,6 +37,12 @@ enum class PlantedBug {
     kControlBehindBulk,         // heartbeats, votes and reads wait behind entries
     kStateTakesLog,             // a lost database is treated as a lost log
     kRestoredNeverStarts,       // a restored member does not record that it has run
+    kUnnamedTerms,              // two elections may have the same term
+    kCommitsIgnored,            // a response counts although its sender knows of other commits
+    kRepairCountsItself,        // a member that has lost data helps to confirm its own repair
+    kRepairUnconfirmed,         // any commit of the leader's term ends a repair
+    kLeaseByOwnSetting,         // a leader takes a follower's promise to be as long as its own
+    kPromiseForgotten,          // a restart with other settings ends a promise
 };
 
 #ifdef COXSWAIN_PLANTED_BUGS
@@ -82,6 +88,12 @@ inline constexpr PlantedBugName kPlantedBugs[] = {
     {PlantedBug::kControlBehindBulk, "control-behind-bulk"},
     {PlantedBug::kStateTakesLog, "state-takes-log"},
     {PlantedBug::kRestoredNeverStarts, "restored-never-starts"},
+    {PlantedBug::kUnnamedTerms, "unnamed-terms"},
+    {PlantedBug::kCommitsIgnored, "commits-ignored"},
+    {PlantedBug::kRepairCountsItself, "repair-counts-itself"},
+    {PlantedBug::kRepairUnconfirmed, "repair-unconfirmed"},
+    {PlantedBug::kLeaseByOwnSetting, "lease-by-own-setting"},
+    {PlantedBug::kPromiseForgotten, "promise-forgotten"},
 };
 
 }  // namespace base

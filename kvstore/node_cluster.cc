@@ -58,7 +58,11 @@ void Node::member_list(bool linearizable, Done<pb::MemberListResponse> done) {
             fill_member(member, response.add_members());
         return response;
     };
-    if (!linearizable) return done(list());
+    if (!linearizable) {
+        pb::MemberListResponse known = list();
+        if (!known.members().empty()) return done(std::move(known));
+        return done(base::unavailable("this member has not caught up with the cluster yet"));
+    }
     after_read_index([list, d = std::move(done)](base::Status ready) mutable {
         if (!ready) return d(ready.error());
         d(list());

@@ -43,8 +43,8 @@ void Node::forward(const std::string& path, std::string message, Done<std::strin
 void Node::serve_forwarded(std::string_view request, Done<std::string> respond) {
     if (request.empty() || (request.front() != kChecked && machine_.auth().enabled()))
         return respond(errors::permission_denied());
-    // Nor does a leader without its database know who may call.
-    if (replica_.core().lacks_state()) return respond(errors::no_leader());
+    // Nor does a leader without the cluster's state know who may call.
+    if (!state_guard().status()) return respond(errors::no_leader());
     request.remove_prefix(1);
     const std::string_view path = request.substr(0, request.find(' '));
     request.remove_prefix(std::min(request.size(), path.size() + 1));

@@ -1,8 +1,9 @@
 # raft/core is pure: base and the standard library only.
-raft_core_sources = files(
-  'core/config.cc', 'core/core.cc', 'core/election.cc', 'core/lease.cc', 'core/log.cc', 'core/membership.cc', 'core/message.cc', 'core/priority.cc', 'core/space.cc', 'core/state.cc',
-  'core/origin.cc', 'core/read.cc', 'core/replication.cc')
-raft_core_lib = static_library('raft_core', joined ? run_command(join, raft_core_sources, check: true).stdout().strip().split('\n') : raft_core_sources,
+sources = files(
+  'core/commits.cc', 'core/config.cc', 'core/core.cc', 'core/election.cc', 'core/lease.cc', 'core/log.cc', 'core/membership.cc', 'core/message.cc', 'core/priority.cc', 'core/space.cc', 'core/state.cc',
+  'core/origin.cc', 'core/read.cc', 'core/repair.cc', 'core/replication.cc')
+raft_core_units = joined ? files(run_command(join, sources, check: true).stdout().strip().split('\n')) : sources
+raft_core_lib = static_library('raft_core', raft_core_units,
   include_directories: inc_root, override_options: hot, dependencies: [base_dep])
 raft_core_dep = declare_dependency(link_with: raft_core_lib, include_directories: inc_root,
   dependencies: [base_dep])

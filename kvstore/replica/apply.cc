@@ -150,7 +150,9 @@ bool Replica::visit_committed(
     const raft::Log& log = impl_->core->log();
     if (after < log.base().index) return false;
     while (after < log.commit()) {
-        for (const raft::Entry& entry : log.slice(after + 1, log.commit(), kBatchBytes)) {
+        const auto entries = log.slice(after + 1, log.commit(), kBatchBytes);
+        CHECK(!entries.empty(), "committed entry {} cannot be read back", after + 1);
+        for (const raft::Entry& entry : entries) {
             after = entry.index;
             if (entry.type == raft::EntryType::kConfig || !entry.payload) continue;
             Proposals::for_each(entry.data(),

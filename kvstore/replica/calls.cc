@@ -44,7 +44,7 @@ void Replica::Impl::serve_call(const raft::Message& request) {
                              result ? std::move(*result) : result.error().message)});
     };
     // After a restart, only the term keeps a copy of the request from running again.
-    if (!core->is_leader() || request.term != core->term() || core->has_other_origin(request))
+    if (!core->is_leader() || request.term != core->term())
         return respond(errors::leader_changed());
     if (!call_handler) return respond(base::unimplemented("the leader serves no calls"));
     call_handler(request.payload ? *request.payload : std::string_view(), std::move(respond));

@@ -124,7 +124,8 @@ void Replica::Impl::written(std::uint64_t ticket) {
 
 // A lease needs the time as it is, before each input that could use or renew it.
 void Replica::Impl::tell_time() {
-    if (options.lease_reads) core->set_clock(static_cast<std::uint64_t>(now().count()));
+    if (options.lease_reads || core->hard_state().promise_ms > 0)
+        core->set_clock(static_cast<std::uint64_t>(now().count()));
 }
 
 void Replica::Impl::schedule_flush() {
@@ -240,6 +241,7 @@ void Replica::Impl::on_message(raft::Message message) {
     const raft::MessageType type = message.type;
     const std::uint64_t malformed = core->counters().malformed;
     const std::uint64_t foreign = core->counters().foreign;
+    const std::uint64_t rival = core->counters().rival;
     core->step(std::move(message));
     if (core->counters().malformed != malformed && now() >= next_peer_warning) {
         next_peer_warning = now() + kPeerWarningInterval;
@@ -253,6 +255,13 @@ void Replica::Impl::on_message(raft::Message message) {
         LOG_WARN("replica",
                  "ignoring member {:x}: it has this cluster's ID, but its Raft log has another "
                  "origin, so the cluster was founded twice",
+                 from);
+    }
+    if (core->counters().rival != rival && now() >= next_peer_warning) {
+        next_peer_warning = now() + kPeerWarningInterval;
+        LOG_WARN("replica",
+                 "ignoring member {:x}: it has committed other entries than this member, probably "
+                 "because a disk was rolled back; the side without a quorum will fetch the other's data",
                  from);
     }
     pump();

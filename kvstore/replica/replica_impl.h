@@ -180,6 +180,7 @@ struct Replica::Impl final : raft::PeerHandler {
     raft::Term known_term;
     std::pair<bool, raft::Term> announced{false, raft::Term(0)};
     base::Millis peers_update_at{0};
+    raft::Index last_at_housekeeping;
     std::vector<raft::PeerAddress> addresses;
 
     std::optional<Incoming> incoming;

@@ -22,16 +22,9 @@ void Replica::Impl::send_snapshot(raft::NodeId to) {
         return later([this, to] { core->snapshot_finished(to, {}, false); });
     }
     const Position position = (*reader)->position();
-    raft::Message head;
-    head.type = raft::MessageType::kSnapshot;
-    head.from = options.id;
-    head.to = to;
-    head.term = core->term();
+    raft::Message head = core->make(raft::MessageType::kSnapshot, to);
     head.index = position.index;
     head.log_term = position.term;
-    head.origin = core->origin();
-    const raft::Peer* receiver = core->config().find(to);
-    head.has_run = receiver != nullptr && receiver->started;
     head.payload = std::make_shared<const std::string>(
         encode(raft::ConfigEntry{{}, core->log().config_at(position.index)}));
     LOG_INFO("replica", "sending a snapshot at index {} to {:x}", position.index, to);

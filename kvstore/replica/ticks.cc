@@ -90,6 +90,12 @@ void Replica::Impl::measure_links() {
 
 void Replica::Impl::housekeeping() {
     maybe_compact();
+    // A commit is noted with the next entry. If none comes, a restart must not make this member
+    // forget it: only what members know to be committed is safe from a rolled-back disk.
+    const raft::Log& log = core->log();
+    const bool is_idle = std::exchange(last_at_housekeeping, log.last_index()) == log.last_index();
+    if (is_idle && !installing && !storage_full && !scarce && core->config().voters() > 1)
+        wal->note_commit(std::min(log.commit(), log.stable()));
     if (peers_update_at == base::Millis{0}) return;
     // A removed member stays connected until it can have heard that its removal is committed.
     if (core->log().config_index() > core->log().commit()) peers_update_at = now();

@@ -12,8 +12,7 @@ namespace raft {
 namespace {
 // Far beyond any real log; keeps arithmetic on positions from a peer from wrapping.
 constexpr std::uint64_t kMaxPosition = std::uint64_t{1} << 62U;
-// Before the clock was first told.
-constexpr std::uint64_t kNotYet = ~std::uint64_t{0};
+constexpr std::uint32_t kProtocol = 1;
 }  // namespace
 
 Core::Core(CoreOptions options, Recovered recovered, EntrySource& source)
@@ -29,18 +28,19 @@ Core::Core(CoreOptions options, Recovered recovered, EntrySource& source)
     CHECK(options_.heartbeat_ticks > 0 && options_.election_ticks > options_.heartbeat_ticks);
     CHECK(recovered.applied <= log_.last_index());
     log_.commit_to(std::max(std::min(recovered.commit, log_.last_index()), recovered.applied));
-    if (hard_.term < log_.last_term()) hard_ = {log_.last_term(), kNobody};
+    if (hard_.term < log_.last_term()) set_vote(log_.last_term(), kNobody);
     recover_origin(recovered.origin);
     damaged_in_ = recovered.damaged_in;
-    if (damaged_in_ && hard_.term <= *damaged_in_) hard_ = {*damaged_in_ + 1, kNobody};
     CHECK(!leases() || options_.promise_ms >= options_.lease_ms);
-    // What was promised before a restart is not known any more.
-    if (leases() && hard_.term > Term(1) && config().voters() > 1) promised_until_ms_ = kNotYet;
+    if (base::planted(base::PlantedBug::kPromiseForgotten)) hard_.promise_ms = 0;
+    if (leases()) hard_.promise_ms = std::max(hard_.promise_ms, options_.promise_ms);
+    const bool is_alone = config().voters() == 1 && config().is_voter(options_.id);
+    if (hard_.promise_ms == 0 || hard_.term <= Term(1) || is_alone) inherited_until_ms_ = 0;
     told_ = {role_, leader_, hard_.term};
     // The first wait is short: at the start of a cluster nobody leads, and in a running one the
     // pre-vote keeps this from disturbing anyone.
     reset_election_timer(1, options_.election_ticks);
-    if (config().voters() == 1 && config().is_voter(options_.id)) election_timeout_ = 1;
+    if (is_alone) election_timeout_ = 1;
 }
 
 // ------------------------------------------------------------------ sending
@@ -54,8 +54,12 @@ Message Core::make(MessageType type, NodeId to) const {
     const Peer* peer = config().find(to);
     m.has_run = peer != nullptr && peer->started;
     m.origin = origin_;
-    if (is_from_leader(type) || type == MessageType::kPreVote)
-        m.committed = {log_.commit(), *log_.term(log_.commit())};
+    m.committed = log_.committed();
+    m.committed_from = log_.first_of_term(log_.commit());
+    m.heard = heard();
+    m.rival = rivals_.contains(to);
+    if (repairing()) m.repair = repair_name();
+    m.protocol = kProtocol;
     return m;
 }
 
@@ -69,13 +73,14 @@ void Core::send_after_write(Message m) {
 
 // ------------------------------------------------------------------ inputs
 
-void Core::set_clock(std::uint64_t ms) {
-    if (promised_until_ms_ == kNotYet) promised_until_ms_ = ms + options_.promise_ms;
-    clock_ms_ = std::max(clock_ms_, ms);
+void Core::set_vote(Term term, NodeId vote) {
+    hard_.term = term;
+    hard_.vote = vote;
 }
 
 void Core::tick() {
     ++now_;
+    has_challenged_ = false;
     if (role_ == Role::kLeader) {
         tick_leader();
     } else {
@@ -94,7 +99,7 @@ bool Core::is_malformed(const Message& m) const {
     if (m.from == kNobody || m.from == options_.id || m.to != options_.id) return true;
     if (m.term == Term(0) && m.type != MessageType::kPreVoteResponse) return true;
     if (m.index.value() > kMaxPosition || m.commit.value() > kMaxPosition ||
-        m.term.value() > kMaxPosition)
+        m.term.value() > kMaxPosition || m.committed.term > m.term || m.lease_ms > kMaxPosition)
         return true;
     if (m.type != MessageType::kAppend) return !m.entries.empty();
     Position previous{m.index, m.log_term};
@@ -108,23 +113,11 @@ bool Core::is_malformed(const Message& m) const {
 
 void Core::step(Message m) {
     if (is_malformed(m)) return malformed();
-    if (drops_as_foreign(m)) return;
-    const bool lacks_history =
-        log_.last_index() <= Index(1) || (has_other_origin(m) && !has_committed_origin());
-    if (m.has_run && lacks_history && !repairing() &&
-        !base::planted(base::PlantedBug::kEmptiedVotes))
-        begin_repair(m.term);
-    if (!has_other_origin(m) && !lacks_commits(m.committed)) committed_elsewhere_ = m.committed;
-    if (proves_loss(m)) begin_repair(m.term);
+    if (drops_as_foreign(m) || !compare_commits(m)) return;
+    check_own_data(m);
     if (!handle_terms(m)) return;
     step_current_term(m);
-    maybe_repaired();
-}
-
-void Core::begin_repair(Term heard_of) {
-    damaged_in_ = std::max(hard_.term, heard_of);
-    damaged_ = true;
-    become_follower(*damaged_in_ + 1, kNobody);
+    follow_repair(m);
 }
 
 void Core::step_current_term(Message& m) {
@@ -154,8 +147,7 @@ void Core::step_current_term(Message& m) {
         case MessageType::kReadIndex:
             return handle_read_index(m);
         case MessageType::kReadIndexResponse:
-            // A leader that has lost its disk may lead a second cluster in the same term.
-            if (m.from == leader_ && !has_other_origin(m))
+            if (m.from == leader_ && m.context != kChallenge)
                 ready_reads_.push_back({m.context, m.index});
             return;
         case MessageType::kTransfer:
@@ -217,18 +209,6 @@ void Core::entries_written(const PendingWrite& write) {
     if (!entries_.empty()) end = std::min(end, entries_.front().index - 1);
     if (end == write.last.index) return log_.stable_to(write.last);
     if (const auto term = log_.term(end)) log_.stable_to({end, *term});
-}
-
-void Core::maybe_repaired() {
-    if (!damaged_in_ || leader_ == kNobody || hard_.term <= *damaged_in_) return;
-    if (log_.stable() < log_.commit() || log_.term(log_.commit()) != hard_.term) return;
-    // The log already stands where a snapshot ends that is not installed yet.
-    if (install_ || std::any_of(writes_.begin(), writes_.end(),
-                                [](const PendingWrite& w) { return w.install; }))
-        return;
-    damaged_in_.reset();
-    repaired_ = true;
-    ++counters_.repairs;
 }
 
 void Core::applied(Index index) {

@@ -14,7 +14,7 @@
 //
 // Source: Ongaro, "Consensus: Bridging Theory and Practice" (2014): §3 (Raft), §4 (membership, in
 // force from the append on, single steps and joint), §6.4 (reads), §9.6 (pre-vote), §10.2 (parallel
-// disk write).
+// disk write). docs/internals/raft-extensions.md has the rules that go beyond it.
 
 #include <cstdint>
 #include <deque>
@@ -36,6 +36,8 @@ namespace raft {
 struct HardState {
     Term term;
     NodeId vote;
+    // The longest promise for lease reads that this member may have given.
+    std::uint64_t promise_ms = 0;
     friend bool operator==(const HardState&, const HardState&) = default;
 };
 
@@ -54,13 +56,14 @@ struct CoreOptions {
     std::uint64_t seed = 1;
     // Among voters that have all that is committed, the one with the highest gets the leadership.
     std::uint32_t priority = 0;
-    // Lease reads (raft/core/lease.cc); 0: none. How long after a heartbeat round was sent its
-    // confirmation lets the leader answer reads alone, and how long after a heartbeat a follower
-    // helps nobody to depose the leader. By the clocks of both, so the first is to be shorter by
-    // what the clocks may differ.
+    // Lease reads (raft/core/lease.cc); 0: none. How long after sending a heartbeat the leader may
+    // rely on this member's response, and how long after a heartbeat this member helps nobody to
+    // depose the leader. By the clocks of both, so the first is to be shorter by what the clocks
+    // may differ. Members need not agree on them.
     std::uint64_t lease_ms = 0;
     std::uint64_t promise_ms = 0;
-    // A fresh random number: the log's origin, should this member be its first leader.
+    // A fresh random number at each start. It names this member's terms and repairs, and the log's
+    // origin should this member be its first leader. With 0, a rolled-back disk is not tolerated.
     Origin origin;
 };
 
@@ -140,6 +143,7 @@ struct Counters {
     std::uint64_t repairs = 0;        // damage made good by the others
     std::uint64_t early_commits = 0;  // committed by others before the own disk had it
     std::uint64_t foreign = 0;        // messages dropped for their origin
+    std::uint64_t rival = 0;          // messages from members that have committed other entries
 };
 
 // The network may repeat a message; a repeated request must not be taken twice.
@@ -160,8 +164,8 @@ class Core {
     Core& operator=(const Core&) = delete;
 
     // --- inputs
-    // With lease reads, before each other input: what a clock shows that also runs while the
-    // process or the machine sleeps. Earlier values than before are ignored.
+    // With lease reads or a HardState::promise_ms, before each other input: what a clock shows that
+    // also runs while the process or the machine sleeps. Earlier values than before are ignored.
     void set_clock(std::uint64_t ms);
     void tick();
     // The longest round trip to another voter, as the transport measures it.
@@ -214,14 +218,8 @@ class Core {
     const Config& config() const { return log_.config(); }
     bool is_leader() const { return role_ == Role::kLeader; }
     NodeId transferee() const { return lead_.transferee; }
-    // The member may lack entries that it acknowledged before it was damaged. It takes a term above
-    // all in which it did, so that no old acknowledgement counts any more, and neither votes nor
-    // campaigns: leaders are then chosen by a majority of others, which has all that is committed.
-    // It is over once this member durably has what a leader of a later term knows to be committed.
-    // A member whose log has nothing but the initial membership, while others know that it has run
-    // before, has lost everything: somebody emptied its directory. One that lacks what the leader
-    // has seen it acknowledge runs on a disk that was rolled back.
-    // After Alagappan et al., "Protocol-Aware Recovery for Consensus-Based Storage" (FAST 2018).
+    // The member has lost entries or votes, and counts in no quorum until the others have repaired
+    // it (raft/core/repair.cc).
     bool repairing() const { return damaged_in_.has_value(); }
     // A log that ends at `last` lacks an entry that some member has called committed since this
     // one started. It gets no vote here. It could win only with the help of a rolled-back disk.
@@ -251,6 +249,9 @@ class Core {
   private:
     friend class Inspector;  // of the model check, test/model
     Core(const Core&) = default;
+
+    // The context of the read with which a member has a rival prove that it leads a quorum.
+    static constexpr std::uint64_t kChallenge = ~std::uint64_t{0};
 
     struct PendingWrite {
         std::uint64_t ticket = 0;
@@ -285,7 +286,7 @@ class Core {
         std::uint64_t read_sequence = 0;
         bool read_round_wanted = false;
         std::deque<std::pair<std::uint64_t, std::uint64_t>> rounds;  // sequence, when it was sent
-        std::uint64_t lease_until_ms = 0;
+        std::uint64_t lease_until_ms = 0;  // a quorum has promised that much
         bool lease_void = false;  // for the rest of the term: somebody was told to campaign
 
         NodeId transferee;
@@ -302,8 +303,7 @@ class Core {
     bool is_malformed(const Message& m) const;
     void step_current_term(Message& m);
     void malformed() { ++counters_.malformed; }
-    void begin_repair(Term heard_of);
-    void maybe_repaired();
+    void set_vote(Term term, NodeId vote);
     bool is_writing_vote() const;
     void entries_written(const PendingWrite& write);
     Index apply_limit() const;
@@ -315,6 +315,9 @@ class Core {
     void retry_election(std::uint32_t low_heartbeats, std::uint32_t high_heartbeats);
     void become_follower(Term term, NodeId leader);
     void follow(NodeId leader);
+    Term next_term() const;
+    bool is_same_round(Term term) const;
+    bool rejects_in_same_round(const Message& m);
     bool may_campaign() const;
     void campaign(bool pre_vote, bool force);
     void become_candidate(bool force);
@@ -347,29 +350,50 @@ class Core {
     void handle_append_reject(NodeId from, Progress& p, const Message& m);
     void handle_heartbeat(const Message& m);
     void handle_heartbeat_response(const Message& m);
-    bool proves_loss(const Message& m) const;
     void handle_commit(const Message& m);
     void handle_snapshot(const Message& m);
+    // The largest value that a quorum has reached.
     template <class F>
-    auto quorum_value(F f) const;
+    auto quorum_value(F f) const {
+        return config().quorum_value([&](NodeId id) {
+            const Progress& p = lead_.progress.at(id);
+            return counts(p) ? f(id, p) : decltype(f(id, p))();
+        });
+    }
 
     // read.cc
     void handle_read_index(const Message& m);
     Reject take_read(NodeId from, std::uint64_t context);
     void add_read(PendingRead read);
     void answer_read(NodeId from, std::uint64_t context, Index index);
-    void start_read_round();
     void release_reads();
     void reads_may_start();
 
     // lease.cc
     bool leases() const { return options_.lease_ms > 0; }
-    bool promised() const { return clock_ms_ < promised_until_ms_; }
+    bool promised() const;
     bool holds_lease() const;
     void promise(Message* heartbeat_response);
-    bool needs_new_round() const;
     void round_sent();
+    void note_promise(Progress& p, const Message& m);
     void renew_lease();
+
+    // commits.cc
+    Position heard() const;
+    bool counts(const Message& response) const;
+    bool contradicts(const Message& m) const;
+    // False: the message is from a rival, and is dealt with.
+    bool compare_commits(const Message& m);
+    void answer_rival(const Message& m);
+
+    // repair.cc
+    std::uint64_t repair_name() const;
+    bool proves_loss(const Message& m) const;
+    void check_own_data(const Message& m);
+    void note_repair(Progress& p, const Message& m);
+    bool counts(const Progress& p) const;
+    void follow_repair(const Message& m);
+    void maybe_repaired();
 
     // origin.cc
     void recover_origin(Origin stored);
@@ -423,15 +447,20 @@ class Core {
     std::uint64_t now_ = 0;  // ticks
     std::uint64_t clock_ms_ = 0;
     std::uint64_t promised_until_ms_ = 0;
+    // When the promises from before this start end. Unknown until the clock is first told.
+    std::optional<std::uint64_t> inherited_until_ms_;
 
     // Elections.
     std::uint32_t election_elapsed_ = 0;
     std::uint32_t election_timeout_ = 0;
     std::optional<Term> damaged_in_;
+    std::optional<Index> repaired_at_;  // the repair ends with this entry
     bool damaged_ = false;      // just now
     bool repaired_ = false;     // likewise
     bool leader_lost_ = false;  // its connection broke: its lease no longer counts
     Position committed_elsewhere_;
+    std::set<NodeId> rivals_;  // members that have committed other entries
+    bool has_challenged_ = false;  // one of them, in this tick
     std::uint64_t awaits_leader_until_ = 0;  // a tick, soon after its vote for another was durable
     std::map<NodeId, bool> pre_votes_;
     // For this member in this term. They count until the term has a leader, however late they come.

@@ -9,6 +9,8 @@
 namespace raft {
 namespace {
 
+constexpr std::uint64_t kTermsInRound = 1'000'000;
+
 // True if a quorum has granted, false if none can any more, and nothing while that is open.
 std::optional<bool> outcome_of(const std::map<NodeId, bool>& votes, const Config& config) {
     const auto voted = [&](NodeId id, bool grant) {
@@ -47,18 +49,40 @@ void Core::tick_follower() {
     campaign(true, false);
 }
 
-bool Core::lacks_commits(Position last) const {
-    if (base::planted(base::PlantedBug::kRolledBackVotes) ||
-        base::planted(base::PlantedBug::kVoteForOldLog))
+// A member that has forgotten its vote may elect a second leader in the same round. Their terms
+// differ, so an index and a term still name one entry.
+Term Core::next_term() const {
+    if (options_.origin == Origin() || base::planted(base::PlantedBug::kUnnamedTerms))
+        return hard_.term + 1;
+    const std::uint64_t round = hard_.term.value() / kTermsInRound + 1;
+    return Term(round * kTermsInRound + options_.origin.value() % kTermsInRound);
+}
+
+bool Core::is_same_round(Term term) const {
+    const std::uint64_t round = term.value() / kTermsInRound;
+    return round > 0 && round == hard_.term.value() / kTermsInRound;
+}
+
+// A second vote in a round would be safe, but it could depose the first one's winner.
+bool Core::rejects_in_same_round(const Message& m) {
+    if (m.type != MessageType::kVote || m.force || m.protocol == 0 || m.term == hard_.term ||
+        !is_same_round(m.term) || hard_.vote == kNobody || leader_ != kNobody)
         return false;
-    return std::pair(last.term, last.index) <
-           std::pair(committed_elsewhere_.term, committed_elsewhere_.index);
+    // A candidate gives way if that alone elects the other.
+    const auto is_either = [&](NodeId id) { return id == options_.id || id == m.from; };
+    if (hard_.vote == options_.id && m.term > hard_.term && config().majority(is_either))
+        return false;
+    Message no = make(MessageType::kVoteResponse, m.from);
+    no.term = m.term;
+    no.reject = true;
+    if (no.committed.term <= no.term) send(std::move(no));
+    return true;
 }
 
 // A voter whose removal is not known to be committed still campaigns: it may be the only one that
 // has the entry, and then nobody else can win (thesis §4.2.2). Its own vote does not count.
 bool Core::may_campaign() const {
-    if (repairing() || lacks_commits(log_.last())) return false;
+    if (repairing() || !log_.contains(heard())) return false;
     if (config().is_voter(options_.id)) return true;
     for (Index i = log_.commit(); i < log_.config_index(); i = *log_.next_config_after(i))
         if (log_.config_at(i).is_voter(options_.id)) return true;
@@ -79,7 +103,7 @@ void Core::become_follower(Term term, NodeId leader) {
         timeouts_.note_leader();
         awaits_leader_until_ = 0;
     }
-    if (term > hard_.term) hard_ = {term, kNobody};
+    if (term > hard_.term) set_vote(term, kNobody);
     lead_ = {};
     role_ = Role::kFollower;
     leader_ = leader;
@@ -130,7 +154,7 @@ void Core::campaign(bool pre_vote, bool force) {
     leader_lost_ = false;
     // Short: two that collide try again soon, at different moments.
     retry_election(1, 3);
-    request_votes(MessageType::kPreVote, hard_.term + 1, false);
+    request_votes(MessageType::kPreVote, next_term(), false);
     count_pre_votes();
 }
 
@@ -138,7 +162,7 @@ void Core::become_candidate(bool force) {
     role_ = Role::kCandidate;
     leader_ = kNobody;
     leader_lost_ = false;
-    hard_ = {hard_.term + 1, options_.id};
+    set_vote(next_term(), options_.id);
     votes_.emplace();  // the own one counts when it is durable
     if (!base::planted(base::PlantedBug::kElectionStartsOver)) timeouts_.note_candidacy();
     reset_election_timer(timeouts_.candidacy() / 2, timeouts_.candidacy());
@@ -157,7 +181,7 @@ void Core::count_votes() {
     const auto won = outcome_of(*votes_, config());
     if (!won || !votes_->contains(options_.id)) return;
     votes_.reset();
-    if (*won) return become_leader();
+    if (*won && log_.contains(heard())) return become_leader();
     become_follower(hard_.term, kNobody);
     retry_election(1, 3);
 }
@@ -178,6 +202,7 @@ void Core::become_leader() {
 
 // Compares terms. False: the message is dealt with.
 bool Core::handle_terms(Message& m) {
+    if (rejects_in_same_round(m)) return false;
     if (m.term > hard_.term) {
         const bool asks_vote = m.type == MessageType::kPreVote || m.type == MessageType::kVote;
         if (asks_vote && !m.force && (heard_from_leader() || promised())) {
@@ -190,9 +215,9 @@ bool Core::handle_terms(Message& m) {
         }
         if (m.type == MessageType::kPreVote) return true;  // promises nothing, changes nothing
         if (m.type == MessageType::kPreVoteResponse && !m.reject) return true;
-        // A member that begins a repair needs a new term, not another leader.
+        // The sender needs a new term, not another leader.
         const bool stands_again = is_leader() && m.type == MessageType::kHeartbeatResponse &&
-                                  m.reject && m.term == hard_.term + 1;
+                                  m.reject && (m.term == hard_.term + 1 || is_same_round(m.term));
         become_follower(m.term, is_from_leader(m.type) ? m.from : kNobody);
         if (stands_again) campaign(false, true);
         return true;
@@ -205,7 +230,7 @@ bool Core::handle_terms(Message& m) {
             // A deposed leader that does not know it yet, and may hold us stuck with its pre-vote
             // protection: tell it the term.
             Message answer = make(MessageType::kHeartbeatResponse, m.from);
-            answer.reject = repairing() && leader_ == kNobody;
+            answer.reject = leader_ == kNobody && (repairing() || is_same_round(m.term));
             send(std::move(answer));
             break;
         }
@@ -235,10 +260,12 @@ void Core::handle_vote_request(const Message& m) {
     const bool pre = m.type == MessageType::kPreVote;
     const bool free_vote = hard_.vote == m.from || (hard_.vote == kNobody && leader_ == kNobody) ||
                            (pre && m.term > hard_.term);
+    // A log that lacks a commit is no measure, however late its last entry is.
+    const Position last{m.index, m.log_term};
+    const bool is_up_to_date =
+        log_.contains(heard()) ? log_.is_up_to_date(last) : !lacks_commits(last);
     bool grant = free_vote && !repairing() && (m.force || !promised()) &&
-                 !lacks_commits({m.index, m.log_term}) &&
-                 (log_.is_up_to_date({m.index, m.log_term}) ||
-                  base::planted(base::PlantedBug::kVoteForOldLog));
+                 (is_up_to_date || base::planted(base::PlantedBug::kVoteForOldLog));
     // The election that this vote is for is still open.
     if (pre && hard_.vote != kNobody && (is_writing_vote() || now_ < awaits_leader_until_))
         grant = false;
@@ -258,12 +285,12 @@ void Core::handle_vote_request(const Message& m) {
 void Core::handle_vote_response(const Message& m) {
     if (m.type == MessageType::kVoteResponse) {
         if (!votes_) return;
-        (*votes_)[m.from] = !m.reject;
+        (*votes_)[m.from] = !m.reject && counts(m);
         return count_votes();
     }
     // A granted pre-vote is about the term we would campaign in.
-    if (role_ != Role::kPreCandidate || (!m.reject && m.term != hard_.term + 1)) return;
-    pre_votes_[m.from] = !m.reject;
+    if (role_ != Role::kPreCandidate || (!m.reject && m.term != next_term())) return;
+    pre_votes_[m.from] = !m.reject && counts(m);
     count_pre_votes();
 }
 

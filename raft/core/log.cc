@@ -35,6 +35,12 @@ std::optional<Term> Log::term(Index index) const {
     return term_of(index);
 }
 
+Index Log::first_of_term(Index index) const {
+    const Term term = term_of(index);
+    if (term == base_.term) return base_.index;
+    return std::ranges::lower_bound(runs_, term, {}, &Position::term)->index;
+}
+
 bool Log::is_up_to_date(Position p) const {
     const Term mine = last_term();
     return p.term > mine || (p.term == mine && p.index >= last_);

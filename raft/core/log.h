@@ -44,11 +44,18 @@ class Log {
     Term last_term() const { return term_of(last_); }
     Position last() const { return {last_, last_term()}; }
     Index commit() const { return commit_; }
+    Position committed() const { return {commit_, term_of(commit_)}; }
     Index stable() const { return stable_; }
 
     // Nothing when compacted away or not there yet.
     std::optional<Term> term(Index index) const;
     bool matches(Position p) const { return term(p.index) == p.term; }
+    // The same, but true for a position before `base` that may have been compacted.
+    bool contains(Position p) const {
+        return p.index < base_.index ? p.term <= base_.term : matches(p);
+    }
+    // The first entry with the term of the one at `index`, but not before `base`.
+    Index first_of_term(Index index) const;
     // Whether a log that ends at `p` holds everything that this one may have committed.
     bool is_up_to_date(Position p) const;
     // The largest index ≤ `index` whose term is ≤ `term`.

@@ -172,6 +172,7 @@ void Core::config_in_force() {
     }
     for (auto& [id, p] : lead_.progress)
         if (config().find(id) == nullptr) p.leaving = true;
+    renew_lease();
     // Fewer voters may make a majority of what is there already.
     if (log_.last_index() >= lead_.term_start && maybe_commit()) committed_more();
 }

@@ -86,7 +86,9 @@ std::string to_string(const Message& m) {
     if (m.reject) add(fmt::format(" reject hint {}", m.hint));
     if (m.force) add(" force");
     if (m.context != 0) add(fmt::format(" context {}", m.context));
-    if (m.lease) add(" lease");
+    if (m.lease_ms != 0) add(fmt::format(" lease {}", m.lease_ms));
+    if (m.repair != 0) add(" repair");
+    if (m.rival) add(" rival");
     if (m.low_space) add(" low-space");
     if (m.lacks_state) add(" lacks-state");
     if (m.priority != 0) add(fmt::format(" priority {}", m.priority));

@@ -22,10 +22,11 @@ enum class MessageType : std::uint8_t {
     kAppendResponse,
     // commit (never past what the receiver has acknowledged), context. low_space: the receiver is
     // low on space, and a quorum is not. index/log_term: the last entry that the receiver has
-    // acknowledged; 0 where that is unknown.
+    // acknowledged; 0 where that is unknown. repair: that of the receiver, once the others have
+    // confirmed the leader since it began.
     kHeartbeat,
-    // context, echoed: confirms the leader for reads up to it. lease: the sender helps nobody to
-    // depose the leader for a while. priority: the sender's. reject: it has no vote for now
+    // context, echoed: confirms the leader for reads up to it. lease_ms: the sender helps nobody to
+    // depose the leader for that long. priority: the sender's. reject: it has no vote for now
     // (Core::repairing). low_space: the sender is. lacks_state: see Core::lacks_state.
     kHeartbeatResponse,
     kCommit,  // commit and index/log_term as in kHeartbeat; needs no answer
@@ -69,7 +70,7 @@ struct Message {
     NodeId hint_node;
     bool reject = false;
     bool force = false;
-    bool lease = false;
+    bool lease = false;  // of protocol 0: a promise of unknown length, which is ignored
     bool low_space = false;
     bool has_run = false;  // the receiver, as its sender's membership says (Peer::started)
     std::uint32_t priority = 0;
@@ -78,7 +79,15 @@ struct Message {
     Payload payload;
     Origin origin;  // of the sender's log
     bool lacks_state = false;
-    Position committed;  // in the sender's log; of leaders and candidates
+    Position committed;  // in the sender's log
+    Index committed_from;  // all entries from here to `committed` have its term
+    Position heard;      // a later commit, of which the sender has only heard
+    bool rival = false;  // the sender and the receiver have committed different entries
+    std::uint64_t repair = 0;  // names the sender's repair, while it lasts
+    std::uint64_t lease_ms = 0;
+    // With 0, the sender knows none of the five fields above, and sets `committed` only as a leader
+    // or candidate.
+    std::uint32_t protocol = 0;
 
     // About what it takes in memory and on the wire, in bytes.
     std::size_t cost() const;

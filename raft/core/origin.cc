@@ -70,11 +70,6 @@ bool Core::matches(Position position, const Message& m) const {
 
 // Responses pass: a follower may still hold the entry of a first leader that never committed it.
 bool Core::drops_as_foreign(const Message& m) {
-    // A leader that has lost its disk may lead a second cluster in the same term. Its former
-    // followers' requests are not for that one.
-    if (m.type == MessageType::kPropose || m.type == MessageType::kProposeConfig ||
-        m.type == MessageType::kTransfer)
-        return has_other_origin(m);
     const bool asks_vote = m.type == MessageType::kPreVote || m.type == MessageType::kVote;
     if (!has_other_origin(m) || !has_committed_origin() || !(asks_vote || is_from_leader(m.type)))
         return false;

@@ -63,7 +63,10 @@ struct Progress {
     bool receives_state = false;
     std::uint64_t heard_at = 0;  // the tick of its last response
     std::uint64_t read_ack = 0;
-    std::uint64_t lease_ack = 0;  // the newest round that came back with a promise
+    std::uint64_t lease_until_ms = 0;  // it has promised that much
+    // Its latest repair, and the entry that the others must commit before it counts in a quorum.
+    std::uint64_t repair = 0;
+    Index repair_index;
     std::uint32_t priority = 0;
     Window window;
     Latency append;  // from sending an entry to its acknowledgement, sampled one at a time

@@ -66,16 +66,10 @@ void Core::add_read(PendingRead read) {
     lead_.reads.push_back(read);
     lead_.read_round_wanted = true;
     if (room) {
-        start_read_round();
         lead_.heartbeat_elapsed = 0;
         broadcast_heartbeat();
         release_reads();  // a single voter needs nobody
     }
-}
-
-void Core::start_read_round() {
-    lead_.read_round_wanted = false;
-    ++lead_.read_sequence;
 }
 
 void Core::reads_may_start() {

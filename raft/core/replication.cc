@@ -1,18 +1,13 @@
 // Replication: the leader's pipeline, the follower's log, commit (thesis §3.5, §3.6, §10.2).
 
 #include <algorithm>
+#include <utility>
 
 #include "base/check.h"
 #include "base/planted.h"
 #include "raft/core/core.h"
 
 namespace raft {
-
-// The largest value that a majority of the voters has reached.
-template <class F>
-auto Core::quorum_value(F f) const {
-    return config().quorum_value([&](NodeId id) { return f(lead_.progress.at(id)); });
-}
 
 // ------------------------------------------------------------------ the leader's time
 
@@ -46,8 +41,9 @@ void Core::check_quorum() {
         if ((p.state == Progress::State::kSnapshot || p.receives_state) &&
             now_ - p.heard_at < timeouts_.snapshot_silence())
             p.active = true;
-    const bool majority = config().majority(
-        [this](NodeId id) { return id == options_.id || lead_.progress.at(id).active; });
+    const bool majority = config().majority([this](NodeId id) {
+        return id == options_.id || (lead_.progress.at(id).active && counts(lead_.progress.at(id)));
+    });
     for (auto& [id, p] : lead_.progress) {
         p.was_active = p.active;
         p.active = false;
@@ -148,7 +144,6 @@ Message Core::commit_message(MessageType type, NodeId to, Progress& p) {
     Message m = make(type, to);
     m.index = p.match;
     m.log_term = log_.term(p.match).value_or(Term(0));
-    if (p.match >= log_.commit()) m.committed = {};  // its own log says as much
     const Index known = std::min(p.match, log_.commit());
     if (m.log_term != Term(0)) m.commit = known;
     p.sent_commit = std::max(p.sent_commit, known);
@@ -156,12 +151,14 @@ Message Core::commit_message(MessageType type, NodeId to, Progress& p) {
 }
 
 void Core::broadcast_heartbeat() {
-    if (lead_.read_round_wanted || needs_new_round()) start_read_round();
+    // Each heartbeat renews the lease, so each is a round of its own.
+    if (std::exchange(lead_.read_round_wanted, false) || leases()) ++lead_.read_sequence;
     round_sent();
     for (auto& [id, p] : lead_.progress) {
         if (id == options_.id) continue;
         Message m = commit_message(MessageType::kHeartbeat, id, p);
         m.context = lead_.read_sequence;
+        if (p.repair_index <= log_.commit()) m.repair = p.repair;
         m.low_space = p.low_space.value_or(false) && quorum_has_space();
         send(std::move(m));
     }
@@ -178,7 +175,7 @@ void Core::tell_commit(NodeId to, Progress& p) {
 
 // Only an entry of the own term is committed by counting; those before it follow (§3.6.2).
 bool Core::maybe_commit() {
-    Index index = quorum_value([](const Progress& p) { return p.match; });
+    Index index = quorum_value([](NodeId, const Progress& p) { return p.match; });
     if (base::planted(base::PlantedBug::kCommitWithoutQuorum)) index = log_.stable();
     if (base::planted(base::PlantedBug::kLearnerCounts)) {
         std::vector<Index> all;
@@ -234,6 +231,7 @@ void Core::handle_append(Message& m) {
     if (known < m.entries.size()) {
         const Index from = m.entries[known].index;
         if (from <= log_.commit()) {  // contradicts what is committed
+            if (m.protocol > 0) return;  // compare_commits() finds out who is right
             diverged_ = diverged_ || m.has_run;
             return malformed();
         }
@@ -251,15 +249,6 @@ void Core::handle_append(Message& m) {
     answer.index = last;
     if (base::planted(base::PlantedBug::kAcknowledgeBeforeDurable)) return send(std::move(answer));
     send_after_write(std::move(answer));
-}
-
-// Within a term, a follower never drops what it has acknowledged. Earlier releases send only the
-// commit index.
-bool Core::proves_loss(const Message& m) const {
-    if (m.type != MessageType::kHeartbeat && m.type != MessageType::kCommit) return false;
-    if (m.term < hard_.term || base::planted(base::PlantedBug::kRolledBackVotes)) return false;
-    if (std::max(m.index, m.commit) > log_.last_index()) return true;
-    return m.log_term != Term(0) && log_.term(m.index).value_or(m.log_term) != m.log_term;
 }
 
 void Core::handle_heartbeat(const Message& m) {
@@ -280,7 +269,7 @@ void Core::handle_heartbeat(const Message& m) {
 void Core::handle_commit(const Message& m) {
     if (role_ == Role::kLeader) return malformed();
     if (m.type == MessageType::kCommit) follow(m.from);
-    if (m.commit <= log_.last_index()) log_.commit_to(m.commit);
+    if (m.commit <= log_.last_index() && !proves_loss(m)) log_.commit_to(m.commit);
 }
 
 void Core::handle_snapshot(const Message& m) {
@@ -314,10 +303,11 @@ void Core::handle_snapshot(const Message& m) {
 void Core::handle_append_response(const Message& m) {
     if (role_ != Role::kLeader) return;
     const auto it = lead_.progress.find(m.from);
-    if (it == lead_.progress.end()) return;
+    if (it == lead_.progress.end() || !counts(m)) return;
     Progress& p = it->second;
     p.active = true;
     p.heard_at = now_;
+    note_repair(p, m);
     if (m.reject) return handle_append_reject(m.from, p, m);
     if (m.index > log_.last_index()) return malformed();
     if (m.index < p.match && p.state == Progress::State::kReplicate) return;
@@ -348,6 +338,7 @@ void Core::handle_append_reject(NodeId from, Progress& p, const Message& m) {
         return send_append(from, p, true);
     }
     if (m.index != p.next - 1) return;  // an old one
+    if (p.match < p.repair_index) p.match = Index(0);  // it may date from before the loss
     // The longest part of our log that can agree with a log that ends at the hint.
     Index agree = std::min(m.hint, m.index);
     agree = log_.conflict_hint(agree, m.log_term);
@@ -362,19 +353,17 @@ void Core::handle_append_reject(NodeId from, Progress& p, const Message& m) {
 void Core::handle_heartbeat_response(const Message& m) {
     if (role_ != Role::kLeader) return;
     const auto it = lead_.progress.find(m.from);
-    if (it == lead_.progress.end()) return;
+    if (it == lead_.progress.end() || !counts(m)) return;
     Progress& p = it->second;
     p.active = true;
     p.heard_at = now_;
+    note_repair(p, m);
     p.lacks_state = m.lacks_state;
     p.priority = m.priority;
     p.low_space = m.low_space;
     p.repairing = m.reject;
     if (m.context > lead_.read_sequence) return malformed();
-    if (m.lease && m.context > p.lease_ack) {
-        p.lease_ack = m.context;
-        renew_lease();
-    }
+    note_promise(p, m);
     if (m.context > p.read_ack) {
         p.read_ack = m.context;
         release_reads();
@@ -391,18 +380,15 @@ void Core::handle_heartbeat_response(const Message& m) {
 
 void Core::release_reads() {
     if (lead_.reads.empty()) return;
-    const auto own =
-        lead_.progress.find(options_.id);  // none where we only lead to our own removal
-    const Progress* self = own == lead_.progress.end() ? nullptr : &own->second;
-    const std::uint64_t confirmed = quorum_value(
-        [&](const Progress& p) { return &p == self ? lead_.read_sequence : p.read_ack; });
+    const std::uint64_t confirmed = quorum_value([this](NodeId id, const Progress& p) {
+        return id == options_.id ? lead_.read_sequence : p.read_ack;
+    });
     while (!lead_.reads.empty() && lead_.reads.front().sequence <= confirmed) {
         const PendingRead& read = lead_.reads.front();
         answer_read(read.from, read.context, read.index);
         lead_.reads.pop_front();
     }
     if (lead_.read_round_wanted) {
-        start_read_round();
         lead_.heartbeat_elapsed = 0;
         broadcast_heartbeat();
     }

@@ -2,8 +2,7 @@
 // Every timeout between members is derived here, from the configured election timeout and from
 // what the member measures. On a fast network with fast disks, the measurements add nothing.
 //
-// Only liveness depends on these values. The lease of lease reads, on which safety depends, follows
-// the configuration alone, because members must agree on it. Pure.
+// Only liveness depends on these values, so members need not agree on them. Pure.
 
 #include <algorithm>
 #include <chrono>

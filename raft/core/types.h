@@ -12,7 +12,8 @@
 
 namespace raft {
 
-// 0 is "before the first election".
+// 0 is "before the first election". A term names one election: its millions count the rounds of
+// elections, and the rest is the candidate's random number. See Core::next_term().
 using Term = base::Strong<struct TermTag>;
 // The first entry has index 1; 0 is "before the log".
 using Index = base::Strong<struct IndexTag>;

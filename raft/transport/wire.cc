@@ -107,10 +107,10 @@ bool decode_entry(std::string_view in, Entry* out) {
 }
 
 bool set_field(const Field& f, Message* m) {
-    const bool fixed =
-        f.number == 2 || f.number == 3 || f.number == 9 || f.number == 10 || f.number == 20;
+    const bool fixed = f.number == 2 || f.number == 3 || f.number == 9 || f.number == 10 ||
+                       f.number == 20 || f.number == 27;
     const bool bytes = f.number == 14 || f.number == 15;
-    if (f.number > 23) return true;  // a newer member's
+    if (f.number > 30) return true;  // a newer member's
     if (f.wire != (fixed ? kFixed64 : bytes ? kBytes : kVarint)) return false;
     const std::uint64_t v = f.number_value;
     switch (f.number) {
@@ -185,6 +185,28 @@ bool set_field(const Field& f, Message* m) {
         case 23:
             m->committed.term = Term(v);
             break;
+        case 24:
+            m->heard.index = Index(v);
+            break;
+        case 25:
+            m->heard.term = Term(v);
+            break;
+        case 26:
+            m->rival = v != 0;
+            break;
+        case 27:
+            m->repair = v;
+            break;
+        case 28:
+            m->lease_ms = v;
+            break;
+        case 29:
+            if (v > 0xffffffffU) return false;
+            m->protocol = static_cast<std::uint32_t>(v);
+            break;
+        case 30:
+            m->committed_from = Index(v);
+            break;
         default:
             break;
     }
@@ -227,6 +249,13 @@ void append_message(std::string* out, const Message& m) {
     put_varint(out, 21, m.lacks_state ? 1 : 0);
     put_varint(out, 22, m.committed.index.value());
     put_varint(out, 23, m.committed.term.value());
+    put_varint(out, 24, m.heard.index.value());
+    put_varint(out, 25, m.heard.term.value());
+    put_varint(out, 26, m.rival ? 1 : 0);
+    put_fixed(out, 27, m.repair);
+    put_varint(out, 28, m.lease_ms);
+    put_varint(out, 29, m.protocol);
+    put_varint(out, 30, m.committed_from.value());
 }
 
 std::string encode_message(const Message& message) {

@@ -43,7 +43,9 @@ base::Status WalRecovery::read_votes(Wal* wal, WalRecovered* out) {
             continue;
         }
         sequences[name] = record->sequence;
-        if (!best || record->sequence > best->sequence) best = record;
+        if (!best || std::pair(record->sequence, record->state.promise_ms) >
+                         std::pair(best->sequence, best->state.promise_ms))
+            best = record;
     }
     if (best) {
         wal->vote_sequence_ = best->sequence;

@@ -1,7 +1,9 @@
 #pragma once
 // The vote record (term and vote) in two files, "vote.0" and "vote.1", each with a sequence number
 // and a checksum. Both are written at each change, the second only after the first is durable, so
-// that a crash damages at most one and later damage of one loses nothing. Pure.
+// that a crash damages at most one and later damage of one loses nothing. A promise for lease
+// reads follows with a checksum over the whole record, so that it is void once an earlier release
+// has overwritten the first part. Pure.
 
 #include <cstdint>
 #include <optional>

@@ -189,6 +189,14 @@ void Wal::append(const std::optional<HardState>& hard, const std::vector<Entry>&
     submit(std::move(batch), std::move(done));
 }
 
+void Wal::note_commit(Index commit) {
+    if (commit <= commit_ || commit > last_.index) return;
+    DiskBatch batch;
+    commit_ = commit;
+    add_record(&batch, RecordType::kCommit, wal::encode_commit(commit), {});
+    submit(std::move(batch), nullptr);
+}
+
 void Wal::write_intent(Position position, const Config& config, Done done) {
     DiskBatch batch;
     add_record(&batch, RecordType::kIntent, wal::encode_intent(position, config), {});

@@ -68,6 +68,8 @@ class Wal final : public EntrySource {
     // first one's index on. `commit`: noted for the next start when there is something to write.
     void append(const std::optional<HardState>& hard, const std::vector<Entry>& entries,
                 Index commit, Done done);
+    // Writes `commit` by itself, unless it has been noted.
+    void note_commit(Index commit);
     // Before a snapshot at `position` replaces the state machine's content.
     void write_intent(Position position, const Config& config, Done done);
     // After that: the log is empty and begins behind `position`.

@@ -5,6 +5,7 @@ import contextlib
 import json
 import pathlib
 import shutil
+import time
 import urllib.request
 from concurrent.futures import ThreadPoolExecutor
 
@@ -76,6 +77,35 @@ def a_member_with_an_old_disk_catches_up():
     shutil.move(f"{root}/copy", old.directory)
     start(old)
     equal([value_of(old), value_of(leader)], ["acknowledged"] * 2)
+    kill(*members)
+
+
+def a_write_that_a_rollback_has_cost_is_saved_by_the_member_that_had_it():
+    members = restored("fork", "right", "right", "right")
+    start(*members)
+    leader, old, behind = leader_first(members)
+    kill(old, behind)
+    shutil.copytree(old.directory, f"{root}/fork-copy")
+    old.start()
+    eventually("a write of two members", lambda: leader.etcdctl("put", "key", "lost"))
+    kill(old)
+
+    # No entry follows that could carry the commit index.
+    def knows_after_a_crash():
+        time.sleep(2)
+        kill(leader)
+        leader.start()
+        return eventually("a read", lambda: leader.etcdctl("get", "key", "--consistency=s", "--print-value-only"))
+
+    eventually("the commit to outlast a crash", lambda: knows_after_a_crash().strip() == "lost")
+    kill(leader)
+    shutil.rmtree(old.directory)
+    shutil.move(f"{root}/fork-copy", old.directory)
+    start(old, behind)
+    behind.etcdctl("put", "key", "later")
+    leader.start()
+    eventually("the saved data", lambda: list(pathlib.Path(leader.directory).glob("diverged-*.db")))
+    eventually("one history", lambda: [value_of(member) for member in members] == ["later"] * 3)
     kill(*members)
 
 
@@ -216,6 +246,7 @@ def followers_forward_over_the_peer_port():
 main(
     [
         a_member_with_an_old_disk_catches_up,
+        a_write_that_a_rollback_has_cost_is_saved_by_the_member_that_had_it,
         two_lost_databases_are_fetched_from_a_member_whose_log_is_behind,
         a_copy_of_wrong_data_does_not_outvote_the_good_member,
         nothing_is_replaced_until_the_alarm_is_disarmed,

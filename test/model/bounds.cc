@@ -12,21 +12,20 @@ namespace model {
 
 base::Result<Bounds> parse_bounds(std::string_view text) {
     Bounds out;
-    const std::map<std::string, std::uint8_t*> numbers{
-        {"voters", &out.voters},
-        {"learners", &out.learners},
-        {"elections", &out.limits[kElections]},
-        {"proposals", &out.limits[kProposals]},
-        {"reads", &out.limits[kReads]},
-        {"delays", &out.limits[kDelays]},
-        {"stalls", &out.limits[kStalls]},
-        {"crashes", &out.limits[kCrashes]},
-        {"emptied", &out.limits[kEmptied]},
-        {"rollbacks", &out.limits[kRollbacks]},
-        {"changes", &out.limits[kChanges]},
-        {"transfers", &out.limits[kTransfers]},
-        {"clock-steps", &out.limits[kClockSteps]},
-        {"heartbeats", &out.limits[kHeartbeats]}};
+    const std::map<std::string, std::uint8_t*> numbers{{"voters", &out.voters},
+                                                       {"learners", &out.learners},
+                                                       {"elections", &out.limits[kElections]},
+                                                       {"proposals", &out.limits[kProposals]},
+                                                       {"reads", &out.limits[kReads]},
+                                                       {"delays", &out.limits[kDelays]},
+                                                       {"stalls", &out.limits[kStalls]},
+                                                       {"crashes", &out.limits[kCrashes]},
+                                                       {"emptied", &out.limits[kEmptied]},
+                                                       {"rollbacks", &out.limits[kRollbacks]},
+                                                       {"changes", &out.limits[kChanges]},
+                                                       {"transfers", &out.limits[kTransfers]},
+                                                       {"clock-steps", &out.limits[kClockSteps]},
+                                                       {"heartbeats", &out.limits[kHeartbeats]}};
     std::istringstream words{std::string(text)};
     for (std::string word; words >> word;) {
         const std::size_t equals = word.find('=');

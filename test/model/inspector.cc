@@ -20,8 +20,7 @@ void add_one(std::string* out, const T& value) {
     } else if constexpr (std::is_same_v<T, HardState>) {
         add_one(out, value.term);
         add_one(out, value.vote);
-    } else if constexpr (std::is_same_v<T, Message>) {
-        describe(value, out);
+        add_one(out, value.promise_ms);
     } else if constexpr (requires { value.has_value(); }) {
         add_one(out, value.has_value());
         if (value) add_one(out, *value);
@@ -44,23 +43,25 @@ void add(std::string* out, const T&... values) {
     (add_one(out, values), ...);
 }
 
+// While a disk stalls, each heartbeat may add another copy of a response.
+std::set<std::string> distinct(const std::vector<Message>& messages) {
+    std::set<std::string> out;
+    for (const Message& message : messages)
+        out.insert(encode_message(message));
+    return out;
+}
+
 // The search never fills a window, fills a disk, drops a log or measures a latency.
 void describe_progress(const Progress& progress, Detail detail, std::string* out) {
     const auto& [match, next, sent_commit, state, probe_sent, active, was_active, leaving,
                  repairing, low_space, lacks_state, state_due, receives_state, heard_at, read_ack,
-                 lease_ack, priority, window, append, sampled, sampled_at] = progress;
-    add(out, match, leaving, read_ack, lease_ack);
+                 lease_until_ms, repair, repair_index, priority, window, append, sampled,
+                 sampled_at] = progress;
+    add(out, match, leaving, read_ack, lease_until_ms, repair, repair_index);
     if (detail == Detail::kExact) add(out, next, sent_commit, state, probe_sent, active, repairing);
 }
 
 }  // namespace
-
-void describe(const Message& message, std::string* out) {
-    std::string bytes;
-    append_message(&bytes, message);
-    add(out, bytes.size());
-    out->append(bytes);
-}
 
 void describe(const std::vector<Entry>& entries, std::string* out) {
     add(out, entries.size());
@@ -97,23 +98,25 @@ void Inspector::describe_leadership(const Core& core, Detail detail, std::string
 void Inspector::describe(const Core& core, Detail detail, std::string* out) {
     CHECK(!core.has_effects());
     const auto& [options, random, timeouts, log, hard, role, leader, counters, now, clock_ms,
-                 promised_until_ms, election_elapsed, election_timeout, damaged_in, damaged,
-                 repaired, leader_lost, committed_elsewhere, awaits_leader_until, pre_votes, votes,
-                 origin, stored_origin, diverged, patience, gave_away_at, low_space,
-                 dispensable_until, lead, messages, held, entries, install, writes, last_ticket,
-                 written_hard, emitted, applied, hold_committed, ready_reads, rejected, snapshots,
-                 told, config_changed] = core;
+                 promised_until_ms, inherited_until_ms, election_elapsed, election_timeout,
+                 damaged_in, repaired_at, damaged, repaired, leader_lost, committed_elsewhere,
+                 rivals, has_challenged, awaits_leader_until, pre_votes, votes, origin,
+                 stored_origin, diverged, patience, gave_away_at, low_space, dispensable_until,
+                 lead, messages, held, entries, install, writes, last_ticket, written_hard, emitted,
+                 applied, hold_committed, ready_reads, rejected, snapshots, told, config_changed] =
+        core;
     add(out, options.id, options.origin, options.lease_ms, options.promise_ms, hard,
         core.is_leader(), clock_ms, std::max(promised_until_ms, clock_ms), damaged_in, origin,
         log.commit(), log.stable(), writes.size());
-    add(out, committed_elsewhere.index > log.commit() ? committed_elsewhere : Position());
+    add(out, core.heard(), rivals, has_challenged, repaired_at,
+        core.repairing() ? core.repair_name() : 0, std::max(inherited_until_ms.value(), clock_ms));
     if (detail == Detail::kExact) add(out, leader);
     if (detail != Detail::kCoarseAtRest) add(out, role, votes);
     if (detail != Detail::kCoarseAtRest && role == Role::kPreCandidate) add(out, pre_votes);
     raft::describe(log.slice(log.first_index(), log.last_index(), SIZE_MAX), out);
     for (const auto& [ticket, first, last, has_entries, installs, written, started_at, waiting] :
          writes)
-        add(out, first, last, written, waiting);
+        add(out, first, last, written, distinct(waiting));
     if (core.is_leader()) describe_leadership(core, detail, out);
 }
 
@@ -133,7 +136,10 @@ void Inspector::fire_timer(Core& core) {
     core.lead_.heartbeat_elapsed = core.options_.heartbeat_ticks;
     core.lead_.quorum_elapsed = core.lead_.disk_elapsed = 0;
     core.lead_.transferee = kNobody;
+    // One challenge is enough, and each one is a new round of heartbeats.
+    const bool has_challenged = core.has_challenged_;
     core.tick();
+    core.has_challenged_ = has_challenged;
 }
 
 }  // namespace raft

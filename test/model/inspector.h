@@ -37,8 +37,7 @@ class Inspector {
     static void describe_leadership(const Core& core, Detail detail, std::string* out);
 };
 
-// Appends bytes that differ for different values.
-void describe(const Message& message, std::string* out);
+// Appends bytes that differ for different entries.
 void describe(const std::vector<Entry>& entries, std::string* out);
 
 }  // namespace raft

@@ -17,7 +17,8 @@
 
 namespace {
 
-constexpr std::string_view kUsage = R"(usage: model [--long | --planted | [--plant BUG] [--minutes N] BOUND...]
+constexpr std::string_view kUsage =
+    R"(usage: model [--long | --planted | [--plant BUG] [--minutes N] BOUND...]
 
 Without arguments, it runs the quick searches of test/data/model_bounds.txt.
   --long       Run the long searches of that file.
@@ -62,7 +63,8 @@ Job parse_job(std::span<const std::string> words) {
 // Each line has the name of its suite, and then the arguments of a search.
 std::vector<Job> jobs_of(std::string_view suite) {
     std::vector<Job> out;
-    std::istringstream lines(base::read_file(source_root() + "/test/data/model_bounds.txt").value());
+    std::istringstream lines(
+        base::read_file(source_root() + "/test/data/model_bounds.txt").value());
     for (std::string line; std::getline(lines, line);) {
         std::istringstream in(line);
         const std::vector<std::string> words{std::istream_iterator<std::string>(in), {}};
@@ -90,8 +92,9 @@ bool run(const Job& job, bool prints_planted_trace) {
         found.violation     ? fmt::format("after {} steps, {}", found.depth + 1, *found.violation)
         : found.is_complete ? "no violation in any schedule"
                             : fmt::format("no violation in the first {} steps", found.depth);
-    fmt::print("{} - {}{}{}: {} ({} states)\n", is_good ? "ok" : "not ok", job.bug,
-               job.bug.empty() ? "" : " ", job.bounds, result, found.states);
+    fmt::print("{} - {}{}{}: {} ({} states, {} of single members)\n", is_good ? "ok" : "not ok",
+               job.bug, job.bug.empty() ? "" : " ", job.bounds, result, found.states,
+               found.member_states);
     std::fflush(stdout);
     return is_good;
 }
@@ -101,8 +104,8 @@ bool run(const Job& job, bool prints_planted_trace) {
 int main(int argc, char** argv) {
     const std::vector<std::string> arguments(argv + 1, argv + argc);
     const std::string suite = arguments.empty() ? "--quick" : arguments.front();
-    const bool is_suite = arguments.size() <= 1 &&
-                          (suite == "--quick" || suite == "--long" || suite == "--planted");
+    const bool is_suite =
+        arguments.size() <= 1 && (suite == "--quick" || suite == "--long" || suite == "--planted");
     const std::vector<Job> jobs =
         is_suite ? jobs_of(suite.substr(2)) : std::vector{parse_job(arguments)};
     fmt::print("1..{}\n", jobs.size());

@@ -60,13 +60,14 @@ Durable Durable::cut(std::size_t keep, bool is_noticed) const {
 }
 
 void Durable::describe(std::string* out) const {
-    for (const std::uint64_t value : {hard.term.value(), hard.vote.value(), commit.value(),
-                                      damaged_in ? damaged_in->value() + 1 : 0})
+    for (const std::uint64_t value : {hard.term.value(), hard.vote.value(), hard.promise_ms,
+                                      commit.value(), damaged_in ? damaged_in->value() + 1 : 0})
         base::append_varint(out, value);
     raft::describe(entries, out);
 }
 
 Member::Member(CoreOptions options, Durable durable) : options_(options) {
+    durable.hard.promise_ms = options.promise_ms;
     start(std::move(durable));
 }
 

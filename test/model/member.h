@@ -29,7 +29,7 @@ struct Durable {
 
 class Member {
   public:
-    // `options.origin`, unless it is 0, is replaced whenever a start needs a fresh one.
+    // Its promise is durable already. `options.origin`, unless it is 0, is another at each start.
     Member(CoreOptions options, Durable durable);
     Member(const Member& other);
     Member& operator=(const Member&) = delete;

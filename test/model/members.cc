@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include "raft/transport/wire.h"
 #include "test/model/inspector.h"
 
 namespace model {
@@ -20,8 +21,8 @@ std::string words_of(const raft::ChangeRequest& request) {
     constexpr std::array kNames{"add-voter", "add-learner", "promote", "remove", "update"};
     std::string out;
     for (const raft::ConfigChange& change : request.changes)
-        out += fmt::format(" {} {}", kNames.at(static_cast<std::size_t>(change.kind)),
-                           change.peer.id);
+        out +=
+            fmt::format(" {} {}", kNames.at(static_cast<std::size_t>(change.kind)), change.peer.id);
     return out;
 }
 
@@ -33,13 +34,22 @@ raft::Durable Members::empty_disk(NodeId id) const {
 
 Id Members::intern(const raft::Member& member) {
     const Id id = members_.add(member);
-    if (id < identities_.size()) return id;
-    auto& identities = identities_.emplace_back();
-    for (std::size_t detail = 0; detail < identities.size(); ++detail) {
+    if (id < summaries_.size()) return id;
+    const raft::Core& core = member.core();
+    Summary summary{.is_writing = member.is_writing(), .is_leader = core.is_leader()};
+    for (std::size_t detail = 0; detail < summary.identity.size(); ++detail) {
         std::string description;
         member.describe(&description, static_cast<raft::Detail>(detail));
-        identities[detail] = hash_of(description);
+        summary.identity.at(detail) = hash_of(description);
     }
+    const raft::Log& log = core.log();
+    std::string judged =
+        fmt::format("{} {} {} {} {} {} {} {} {}", core.term(), core.hard_state().vote,
+                    core.leader(), core.role() == raft::Role::kCandidate, core.repairing(),
+                    log.commit(), log.stable(), log.last_index(), log.last_term());
+    member.disk().describe(&judged);
+    summary.judged = hash_of(judged);
+    summaries_.push_back(summary);
     return id;
 }
 
@@ -166,11 +176,8 @@ const Outcome& Members::step(Id id, Input input) {
         const raft::Effects effects = member.carry_out();
         out.gives_up = out.gives_up || effects.diverged;
         out.reads.insert(out.reads.end(), effects.reads.begin(), effects.reads.end());
-        for (const raft::Message& message : effects.messages) {
-            std::string description;
-            describe(message, &description);
-            out.sent.push_back(messages_.add(message, description));
-        }
+        for (const raft::Message& message : effects.messages)
+            out.sent.push_back(messages_.add(message, encode_message(message)));
     }
     out.member = intern(member);
     return outcomes_.emplace(key, std::move(out)).first->second;

@@ -46,6 +46,15 @@ struct Outcome {
     bool gives_up = false;    // it has called a message malformed, or its own data diverged
 };
 
+// What the search needs of a member at every step, in one cache line.
+struct Summary {
+    // For each raft::Detail: equal for members that differ only in what it leaves out.
+    std::array<std::uint64_t, 3> identity{};
+    std::uint64_t judged = 0;  // equal for members that the invariants cannot tell apart
+    bool is_writing = false;
+    bool is_leader = false;
+};
+
 class Members {
   public:
     explicit Members(raft::Config founders) : founders_(std::move(founders)) {}
@@ -56,10 +65,7 @@ class Members {
     const Outcome& step(Id member, Input input);
     // The command of test/model/trace.h that does the same, apart from delivering a message.
     std::string command(Id member, Input input) const;
-    // Equal for members that differ only in what `detail` leaves out.
-    std::uint64_t identity(Id member, raft::Detail detail) const {
-        return identities_[member][static_cast<std::size_t>(detail)];
-    }
+    const Summary& summary(Id member) const { return summaries_[member]; }
     Id disk_of(Id member) { return disks_.add(members_[member].disk()); }
 
     const raft::Member& operator[](Id member) const { return members_[member]; }
@@ -74,7 +80,7 @@ class Members {
 
     raft::Config founders_;
     Interned<raft::Member> members_;
-    std::vector<std::array<std::uint64_t, 3>> identities_;
+    std::vector<Summary> summaries_;
     Interned<raft::Message> messages_;
     Interned<raft::Durable> disks_;
     boost::unordered_flat_map<std::uint64_t, Outcome> outcomes_;

@@ -44,6 +44,10 @@ bool is_start(Input input) {
     return limit == kCrashes || limit == kRollbacks || limit == kEmptied;
 }
 
+bool asks_vote(const raft::Message& m) {
+    return m.type == raft::MessageType::kPreVote || m.type == raft::MessageType::kVote;
+}
+
 std::uint8_t bit(std::uint8_t id) {
     return static_cast<std::uint8_t>(1U << id);
 }
@@ -59,7 +63,8 @@ Schedules::Schedules(const Bounds& bounds)
       size_(bounds.voters + bounds.learners + (bounds.limits[kChanges] > 0 ? 1 : 0)),
       members_(raft::numbered_members(bounds.voters, bounds.learners)) {
     for (std::uint8_t i = 0; i < size_; ++i) {
-        auto options = trace_options(NodeId(i + 1), bounds.has_leases() ? kFirstPromiseMs : 0, true);
+        auto options =
+            trace_options(NodeId(i + 1), bounds.has_leases() ? kFirstPromiseMs : 0, true);
         if (bounds.sends_one_entry) options.max_message_bytes = 1;
         first_.members[i] = members_.add(options);
     }
@@ -70,14 +75,14 @@ Schedules::Schedules(const Bounds& bounds)
         take(&first_, {Step::kInput, 1, {kind}}, nullptr);
         settle();
     }
+    CHECK(summary(first_, 1).is_leader && member(first_, 1).core().log().commit() == Index(3));
     first_.used = {};
 }
 
 // The first step that is offered is the one without a fault.
 void Schedules::settle() {
-    const auto is_writing = [this](Id id) { return members_[id].is_writing(); };
     std::vector<Step> steps;
-    while (!lists_[first_.under_way].empty() || std::ranges::any_of(first_.members, is_writing)) {
+    while (first_.under_way != 0 || next_writer(first_) != 0) {
         steps_from(first_, false, &steps);
         take(&first_, steps.front(), nullptr);
     }
@@ -99,37 +104,53 @@ const raft::Member& Schedules::member(const State& state, std::uint64_t id) cons
     return members_[state.members[id - 1]];
 }
 
+const Summary& Schedules::summary(const State& state, std::uint64_t id) const {
+    return members_.summary(state.members[id - 1]);
+}
+
+bool Schedules::may_save(const State& state) const {
+    return allows(state, kRollbacks) && state.saved == 0;
+}
+
+// The member whose write ends next, or 0.
+std::uint8_t Schedules::next_writer(const State& state) const {
+    for (std::uint8_t id = 1; id <= size_; ++id)
+        if (summary(state, id).is_writing && (state.stalled & bit(id)) == 0) return id;
+    return 0;
+}
+
+raft::Detail Schedules::detail_under_way() const {
+    return bounds_.is_coarse ? raft::Detail::kCoarse : raft::Detail::kExact;
+}
+
 bool Schedules::allows(const State& state, Limit limit) const {
     return state.used[limit] < bounds_.limits[limit];
 }
 
 std::uint64_t Schedules::identity(State state) const {
     const bool is_at_rest = state.under_way == 0 && state.kept == 0 && state.stalled == 0;
-    const auto detail = !bounds_.is_coarse ? raft::Detail::kExact
-                        : is_at_rest       ? raft::Detail::kCoarseAtRest
-                                           : raft::Detail::kCoarse;
+    const auto detail = static_cast<std::size_t>(
+        bounds_.is_coarse && is_at_rest ? raft::Detail::kCoarseAtRest : detail_under_way());
     std::uint64_t sum = 0;
     for (std::uint8_t i = 0; i < size_; ++i)
-        sum += members_.identity(std::exchange(state.members[i], 0), detail);
+        sum += members_.summary(std::exchange(state.members[i], 0)).identity[detail];
     return sum + hash_of({reinterpret_cast<const char*>(&state), sizeof state});
 }
 
 Id Schedules::list_of(const Messages& messages) {
-    return lists_.add(messages, {reinterpret_cast<const char*>(messages.data()),
-                                 messages.size() * sizeof(Id)});
+    return lists_.add(
+        messages, {reinterpret_cast<const char*>(messages.data()), messages.size() * sizeof(Id)});
 }
 
 // ------------------------------------------------------------------ the steps that may follow
 
 void Schedules::steps_from(const State& state, bool is_first, std::vector<Step>* out) const {
     out->clear();
-    const bool may_save = allows(state, kRollbacks) && state.saved == 0;
     const auto add_write = [&](std::uint8_t id) {
         out->push_back({Step::kInput, id, {Input::kWrite}});
-        if (may_save) out->push_back({Step::kInput, id, {Input::kWrite}, true});
+        if (may_save(state)) out->push_back({Step::kInput, id, {Input::kWrite}, true});
     };
-    for (std::uint8_t id = 1; id <= size_; ++id) {
-        if (!member(state, id).is_writing() || (state.stalled & bit(id)) != 0) continue;
+    if (const std::uint8_t id = next_writer(state)) {
         add_write(id);
         if (allows(state, kStalls)) out->push_back({Step::kStall, id});
         return;
@@ -145,8 +166,8 @@ void Schedules::steps_from(const State& state, bool is_first, std::vector<Step>*
         add_arrivals(state, {Step::kLate, 0, {Input::kMessage, i}}, kept[i], out);
     if (allows(state, kClockSteps)) out->push_back({Step::kInput, 1, {Input::kPass, kClockStepMs}});
     for (std::uint8_t id = 1; id <= size_; ++id) {
-        if (member(state, id).is_writing()) add_write(id);
-        if (may_save && is_first) out->push_back({Step::kSave, id});
+        if (summary(state, id).is_writing) add_write(id);
+        if (may_save(state) && is_first) out->push_back({Step::kSave, id});
         add_requests(state, id, out);
         add_faults(state, id, out);
     }
@@ -157,11 +178,9 @@ void Schedules::add_arrivals(const State& state, Step step, Id message,
                              std::vector<Step>* out) const {
     const raft::Message& m = members_.message(message);
     step.member = static_cast<std::uint8_t>(m.to.value());
-    const bool asks_vote =
-        m.type == raft::MessageType::kPreVote || m.type == raft::MessageType::kVote;
-    if (!asks_vote || member(state, step.member).core().is_leader()) out->push_back(step);
+    if (!asks_vote(m) || summary(state, step.member).is_leader) out->push_back(step);
     step.input.kind = Input::kMessageAfterWait;
-    if (asks_vote) out->push_back(step);
+    if (asks_vote(m)) out->push_back(step);
 }
 
 void Schedules::add_requests(const State& state, std::uint8_t id, std::vector<Step>* out) const {
@@ -196,7 +215,7 @@ void Schedules::add_requests(const State& state, std::uint8_t id, std::vector<St
 bool Schedules::may_lose_data(const State& state, std::uint8_t id) const {
     for (std::uint8_t other = 1; other <= size_; ++other) {
         const raft::Config& config = member(state, other).core().config();
-        if (config.voters() > 0 && !judges_[state.judge].tolerates(config, NodeId(id)))
+        if (config.voters() > 0 && !judges_[state.judge].tolerates(config, {NodeId(id)}))
             return false;
     }
     return true;
@@ -243,7 +262,34 @@ Schedules::Taken Schedules::take(State* state, const Step& step,
         state->saved = 1 + members_.disk_of(state->members[step.member - 1]);
         state->saved_by = step.member;
     }
+    take_forced_steps(move);
     return move.taken;
+}
+
+bool Schedules::has_no_effect(const State& state, Id message) {
+    const raft::Message& m = members_.message(message);
+    const Id before = state.members[m.to.value() - 1];
+    if (asks_vote(m)) return false;
+    const Outcome& outcome = members_.step(before, {Input::kMessage, message});
+    const auto detail = static_cast<std::size_t>(detail_under_way());
+    return outcome.sent.empty() && outcome.reads.empty() && !outcome.gives_up &&
+           members_.summary(outcome.member).identity[detail] ==
+               members_.summary(before).identity[detail];
+}
+
+void Schedules::take_forced_steps(Move& move) {
+    const State& state = move.state;
+    while (move.taken.is_within_bounds && !move.taken.violation) {
+        if (const std::uint8_t id = next_writer(state)) {
+            if (allows(state, kStalls) || may_save(state)) return;
+            give(move, id, {Input::kWrite});
+        } else if (state.under_way != 0 && !allows(state, kDelays) &&
+                   has_no_effect(state, lists_[state.under_way].front())) {
+            move_message(move, {Step::kDrop});
+        } else {
+            return;
+        }
+    }
 }
 
 void Schedules::move_message(Move& move, const Step& step) {
@@ -259,7 +305,8 @@ void Schedules::move_message(Move& move, const Step& step) {
             return e.from == m.from && e.to == m.to && e.type == m.type;
         });
         if (step.input.kind == Input::kMessageAfterWait)
-            move.commands->push_back(members_.command(move.state.members[step.member - 1], step.input));
+            move.commands->push_back(
+                members_.command(move.state.members[step.member - 1], step.input));
         move.commands->push_back(fmt::format("{} {}->{} {}{}", kNames.at(step.kind), m.from, m.to,
                                              message_type_name(m.type),
                                              alike > 0 ? fmt::format(" {}", alike) : ""));
@@ -285,23 +332,25 @@ void Schedules::give(Move& move, std::uint8_t id, Input input) {
         state.commits_before_read.at(input.value - 1) =
             static_cast<std::uint8_t>(judges_[state.judge].commits());
     if (input.kind == Input::kRollBack) state.saved = state.saved_by = 0;
-    if (input.kind == Input::kTimeout && bounds_.has_leases() &&
-        members_[current].core().is_leader())
+    if (input.kind == Input::kTimeout && bounds_.has_leases() && summary(state, id).is_leader)
         ++state.used[kHeartbeats];
     if (const auto limit = limit_of(input)) ++state.used[*limit];
 
     const Outcome& outcome = members_.step(current, input);
+    const bool is_judged = summary(state, id).judged != members_.summary(outcome.member).judged ||
+                           !outcome.reads.empty() || outcome.gives_up || is_start(input) ||
+                           (input.is_message() && state.used[kRollbacks] > 0);
     current = outcome.member;
     if (outcome.is_refused || (outcome.stands && !allows(state, kElections)))
         move.taken.is_within_bounds = false;
     if (outcome.stands) ++state.used[kElections];
-    if (!members_[current].is_writing()) state.stalled &= static_cast<std::uint8_t>(~bit(id));
+    if (!summary(state, id).is_writing) state.stalled &= static_cast<std::uint8_t>(~bit(id));
     if (!outcome.sent.empty()) {
         Messages all = lists_[state.under_way];
         all.insert(all.end(), outcome.sent.begin(), outcome.sent.end());
         state.under_way = list_of(all);
     }
-    if (!move.taken.violation) judge(move, id, input, outcome);
+    if (is_judged && !move.taken.violation) judge(move, id, input, outcome);
 }
 
 void Schedules::judge(Move& move, std::uint8_t id, Input input, const Outcome& outcome) {

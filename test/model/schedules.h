@@ -64,6 +64,7 @@ class Schedules {
         bool is_within_bounds = true;
         sim::FaultModel::Violation violation;
     };
+    // Also takes the steps after it that leave no choice.
     // Appends the step's commands to `commands`, unless that is null, before it takes effect.
     Taken take(State* state, const Step& step, std::vector<std::string>* commands);
 
@@ -80,6 +81,7 @@ class Schedules {
         Taken taken = {};
     };
 
+    const Summary& summary(const State& state, std::uint64_t id) const;
     const raft::Member& member(const State& state, std::uint64_t id) const;
     bool allows(const State& state, Limit limit) const;
     void add_arrivals(const State& state, Step step, Id message, std::vector<Step>* out) const;
@@ -89,6 +91,11 @@ class Schedules {
 
     Id list_of(const Messages& messages);
     void settle();
+    bool may_save(const State& state) const;
+    std::uint8_t next_writer(const State& state) const;
+    raft::Detail detail_under_way() const;
+    bool has_no_effect(const State& state, Id message);
+    void take_forced_steps(Move& move);
     void move_message(Move& move, const Step& step);
     void give(Move& move, std::uint8_t id, Input input);
     void judge(Move& move, std::uint8_t id, Input input, const Outcome& outcome);

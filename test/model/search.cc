@@ -2,13 +2,14 @@
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>
-#include <sys/resource.h>
+#include <unistd.h>
 
 #include <algorithm>
 #include <boost/unordered/unordered_flat_set.hpp>
 #include <csignal>
 #include <cstdio>
 #include <deque>
+#include <fstream>
 
 #include "test/model/schedules.h"
 #include "test/model/trace.h"
@@ -17,9 +18,10 @@ namespace model {
 namespace {
 
 std::uint64_t memory_in_use() {
-    rusage usage{};
-    ::getrusage(RUSAGE_SELF, &usage);
-    return static_cast<std::uint64_t>(usage.ru_maxrss) << 10U;
+    std::uint64_t all_pages = 0;
+    std::uint64_t resident_pages = 0;
+    std::ifstream("/proc/self/statm") >> all_pages >> resident_pages;
+    return resident_pages * static_cast<std::uint64_t>(::sysconf(_SC_PAGESIZE));
 }
 
 class Search {

@@ -191,8 +191,9 @@ class Group {
             node.saved = node.disk();
         } else if (command == "campaign") {
             const std::uint64_t before = core.counters().campaigns;
-            while (core.counters().campaigns == before)
+            for (int i = 0; i < 1000 && core.counters().campaigns == before; ++i)
                 tick(node);
+            if (core.counters().campaigns == before) say("{}: does not campaign", id);
         } else if (command == "step") {
             for (Message& m : take_to(id))
                 core.step(std::move(m));

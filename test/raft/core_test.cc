@@ -109,9 +109,10 @@ TEST(Core, AMemberWithoutALogThatHasRunBeforeHasNoVote) {
     vote.has_run = true;
     const Effects effects = member.hear(vote, 1, Term(5));
     EXPECT_EQ(effects.damaged_in, Term(5));
-    EXPECT_EQ(effects.hard_state, (HardState{Term(6), kNobody}));
+    EXPECT_EQ(effects.hard_state, (HardState{Term(5), kNobody}));
     EXPECT_TRUE(member.core->repairing());
     member.core->storage_done(effects.ticket);
+    EXPECT_TRUE(member.core->take().messages.at(0).reject);
     const Effects after = member.hear(vote, 1, Term(7));
     EXPECT_EQ(after.damaged_in, std::nullopt);
     EXPECT_EQ(after.hard_state, (HardState{Term(7), kNobody}));
@@ -119,6 +120,22 @@ TEST(Core, AMemberWithoutALogThatHasRunBeforeHasNoVote) {
     const auto answers = member.core->take().messages;
     ASSERT_EQ(answers.size(), 1U);
     EXPECT_TRUE(answers[0].reject);
+}
+
+// It knows no names of repairs, and forgets what the member has acknowledged only with a new term.
+TEST(Core, ALeaderOfAnEarlierReleaseRepairsAMemberInANewTerm) {
+    for (const std::uint32_t protocol : {0, 1}) {
+        Follower member(Term(3));
+        Message append{.type = MessageType::kAppend, .commit = Index(1), .protocol = protocol};
+        append.entries = {{Term(3), Index(1)}};
+        member.core->storage_done(member.hear(append, 1, Term(3)).ticket);
+        EXPECT_EQ(member.core->term(), Term(protocol == 0 ? 4 : 3));
+        EXPECT_TRUE(member.core->repairing());
+        append.entries.push_back({Term(5), Index(2)});
+        append.commit = Index(2);
+        member.core->storage_done(member.hear(append, 1, Term(5)).ticket);
+        EXPECT_EQ(member.core->repairing(), protocol != 0);
+    }
 }
 
 TEST(Core, ANewMemberHasItsVote) {

@@ -143,35 +143,12 @@ TEST(Origin, ALeaderThatContradictsCommittedEntriesProvesDivergence) {
     EXPECT_TRUE(member.hear(append).diverged);
 }
 
-TEST(Origin, AReadIsConfirmedOnlyByALeaderOfTheSameOrigin) {
-    OriginMember member(3, {Index(5), Term(2)}, kOurs);
-    member.hear({.origin = kOurs});
-    for (const Origin origin : {kTheirs, kOurs}) {
-        member.core.step({.type = MessageType::kReadIndexResponse,
-                          .from = NodeId(2),
-                          .to = NodeId(1),
-                          .term = Term(5),
-                          .origin = origin});
-        EXPECT_EQ(member.core.take().reads.empty(), origin == kTheirs);
-    }
-}
-
-TEST(Origin, AFounderThatStartedEmptyTakesNoProposalOfItsFormerFollowers) {
+// So that its former followers take neither its responses nor its entries for the first leader's.
+TEST(Origin, AFounderThatStartedEmptyLeadsInAnotherTerm) {
     OriginMember founder(1);
     founder.core.tick();
     founder.settle();
-    for (const Origin origin : {kTheirs, kOurs}) {
-        const Index before = founder.core.log().last_index();
-        founder.core.step({.type = MessageType::kPropose,
-                           .from = NodeId(2),
-                           .to = NodeId(1),
-                           .term = Term(2),
-                           .context = origin.value(),
-                           .payload = std::make_shared<const std::string>("put"),
-                           .origin = origin});
-        founder.settle();
-        EXPECT_EQ(founder.core.log().last_index() > before, origin == kOurs);
-    }
+    EXPECT_EQ(founder.core.term(), Term(1'000'000 + kOurs.value()));
 }
 
 // The other would hand the leadership straight back.
@@ -182,7 +159,7 @@ TEST(LostState, ALeaderThatIsLowOnSpaceDoesNotHandOverToMembersWithoutState) {
         for (const std::uint64_t from : {2, 3}) {
             m.from = NodeId(from);
             m.to = NodeId(1);
-            m.term = Term(3);
+            m.term = Term(1'000'000 + kOurs.value());
             core.step(m);
             member.settle();
         }

@@ -499,6 +499,19 @@ TEST_F(WalTest, AVoteCopyThatACrashLeftBehindIsWrittenAnew) {
     EXPECT_EQ(recovered_.hard, (HardState{Term(6), NodeId(3)}));
 }
 
+TEST_F(WalTest, APromiseLastsUntilAnyReleaseWritesAnotherVote) {
+    ASSERT_TRUE(open());
+    const HardState promised{Term(5), NodeId(2), 5000};
+    append({entry(1, 5, "x")}, promised);
+    disk_.files()[wal::kVoteFiles[0]][38] ^= 1;
+    ASSERT_TRUE(open());
+    EXPECT_EQ(recovered_.hard, promised);
+    // This writes as many bytes as an earlier release, and leaves the rest.
+    append({}, HardState{Term(6), NodeId(2)});
+    ASSERT_TRUE(open());
+    EXPECT_EQ(recovered_.hard, (HardState{Term(6), NodeId(2)}));
+}
+
 // With peers, too: it is not damage that they could make good.
 TEST_F(WalTest, ALogOfFormatOneIsRefusedAndNothingIsTouched) {
     ASSERT_TRUE(open());

@@ -27,6 +27,12 @@ Message random_message(base::Random& random) {
     m.reject = random.chance(1, 2);
     m.force = random.chance(1, 2);
     m.lease = random.chance(1, 2);
+    m.heard = {Index(random.below(1000)), Term(random.below(1000))};
+    m.committed_from = Index(random.below(1000));
+    m.rival = random.chance(1, 2);
+    m.repair = random.next();
+    m.lease_ms = random.below(1000);
+    m.protocol = static_cast<std::uint32_t>(random.below(3));
     m.low_space = random.chance(1, 2);
     m.origin = Origin(random.next());
     m.lacks_state = random.chance(1, 2);
@@ -60,6 +66,13 @@ TEST(Wire, MessagesAreProtobuf) {
         EXPECT_EQ(generated.index(), m.index.value());
         EXPECT_EQ(generated.context(), m.context);
         EXPECT_EQ(generated.lease(), m.lease);
+        EXPECT_EQ(generated.heard_index(), m.heard.index.value());
+        EXPECT_EQ(generated.heard_term(), m.heard.term.value());
+        EXPECT_EQ(generated.committed_from(), m.committed_from.value());
+        EXPECT_EQ(generated.rival(), m.rival);
+        EXPECT_EQ(generated.repair(), m.repair);
+        EXPECT_EQ(generated.lease_ms(), m.lease_ms);
+        EXPECT_EQ(generated.protocol(), m.protocol);
         EXPECT_EQ(generated.low_space(), m.low_space);
         EXPECT_EQ(generated.origin(), m.origin.value());
         EXPECT_EQ(generated.lacks_state(), m.lacks_state);

@@ -45,13 +45,11 @@ const Core* backed_by(const Core& member, FaultModel::Members members) {
 
 }  // namespace
 
-bool FaultModel::is_faulty(NodeId id) const {
-    const auto member = members_.find(id);
-    return member != members_.end() && member->second.owes;
-}
-
-bool FaultModel::tolerates(const raft::Config& config, NodeId also) const {
-    return config.majority([&](NodeId id) { return id != also && !is_faulty(id); });
+bool FaultModel::tolerates(const raft::Config& config, const std::set<NodeId>& also) const {
+    return !is_exceeded() && config.majority([&](NodeId id) {
+        const auto member = members_.find(id);
+        return !also.contains(id) && (member == members_.end() || !member->second.owes);
+    });
 }
 
 bool FaultModel::is_exceeded() const {
@@ -84,6 +82,7 @@ void FaultModel::lost_log(NodeId id) {
 void FaultModel::started(const Core& member, bool is_rolled_back) {
     Member& known = members_[member.id()];
     known.commit = Index(0);
+    known.repairs_to.reset();
     for (Commit& commit : commits_)
         commit.informed &= ~bit_of(member.id());
     if (!is_rolled_back) return;
@@ -139,7 +138,11 @@ FaultModel::Violation FaultModel::note_commit(const Core& member) {
     if (std::ranges::any_of(newest_first, [&](const Commit& c) { return extends(c.at, made.at); }))
         return {};
     // An acknowledgement from before a rollback may count after it.
-    if (Mark{made.made_in, made.at.index} <= forgotten_) {
+    const bool is_forgotten = Mark{made.made_in, made.at.index} <= forgotten_;
+    const auto is_given_up = [&](const Commit& earlier) {
+        return earlier.standing == Standing::kExposed && !extends(made.at, earlier.at);
+    };
+    if (is_forgotten || has_forked_ || std::ranges::any_of(commits_, is_given_up)) {
         put_at_risk(made, member.id());
         if (member.config().majority([&](NodeId id) { return made.unaware & bit_of(id); }))
             made.standing = Standing::kExposed;
@@ -178,6 +181,17 @@ FaultModel::Violation FaultModel::check_leader(const Core& member) const {
     return {};
 }
 
+FaultModel::Violation FaultModel::check_repair(const Core& member) {
+    std::optional<std::size_t>& count = members_[member.id()].repairs_to;
+    if (member.repairing() && !count) count = commits_.size();
+    if (member.repairing() || !count) return {};
+    for (const Commit& commit : std::span(commits_).first(*std::exchange(count, std::nullopt)))
+        if (commit.standing == Standing::kSafe && !has_entry(member, commit.at))
+            return fmt::format("member {} is repaired without the committed entry {}/{}",
+                               member.id(), commit.at.index, commit.at.term);
+    return {};
+}
+
 FaultModel::Violation FaultModel::observe(Members members) {
     for (const Core* member : members)
         note_state(*member);
@@ -186,8 +200,10 @@ FaultModel::Violation FaultModel::observe(Members members) {
             note_backing(*member, members);
     for (const Core* member : members)
         if (auto violation = note_commit(*member)) return violation;
-    for (const Core* member : members)
+    for (const Core* member : members) {
         if (auto violation = check_leader(*member)) return violation;
+        if (auto violation = check_repair(*member)) return violation;
+    }
     return {};
 }
 
@@ -211,7 +227,7 @@ void FaultModel::describe(std::string* out) const {
     for (const auto& [id, m] : members_) {
         const Mark owes = m.owes.value_or(Mark());
         add(id.value(), m.term.value(), m.durable.index.value(), m.durable.term.value(),
-            m.commit.value(), owes.term.value(), owes.last.value());
+            m.commit.value(), owes.term.value(), owes.last.value(), m.repairs_to.value_or(0));
     }
 }
 

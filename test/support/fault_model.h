@@ -6,15 +6,17 @@
 // Crashes, pauses and faults of the network are unlimited. The rest has two limits:
 //
 // 1. The members that have lost data and have not yet caught up are a minority: tolerates().
-// 2. A commit is *at risk* if a rolled-back disk lacks it, or has forgotten a later term. It is
-//    *exposed* once a quorum of members, none of which knows of that commit, has backed a leader or
-//    candidate that lacks it. Only an exposed commit may be lost.
+// 2. A commit is *at risk* if a rolled-back disk lacks it or has forgotten a later term, and after
+//    the history has forked. It is *exposed* once a quorum consists of members that lacked it at
+//    that time, or that have backed a leader or candidate without it before they knew of it. Only
+//    an exposed commit may be lost.
 //
 // A value: it can be copied and compared, and reads the members only during a call.
 
 #include <cstdint>
 #include <map>
 #include <optional>
+#include <set>
 #include <span>
 #include <string>
 #include <vector>
@@ -30,10 +32,9 @@ class FaultModel {
     // The promise that was broken, if any.
     using Violation = std::optional<std::string>;
 
-    // Whether `config` keeps a quorum of intact voters if the member `also` loses data, too.
-    bool tolerates(const raft::Config& config, raft::NodeId also = raft::kNobody) const;
-    // Whether the member has lost data, and has not yet caught up.
-    bool is_faulty(raft::NodeId id) const;
+    // Whether `config` keeps a quorum of intact voters if the members `also` lose data, too. Never
+    // after is_exceeded(), because the members on one side of a fork will lose theirs.
+    bool tolerates(const raft::Config& config, const std::set<raft::NodeId>& also = {}) const;
 
     // The member's log was emptied or corrupted, which it can find out.
     void lost_log(raft::NodeId id);
@@ -42,8 +43,8 @@ class FaultModel {
     // A running member is about to get this message.
     void received(const raft::Message& message);
 
-    // To be called after every step. Checks that each new commit extends all earlier ones, and that
-    // each leader has all commits of earlier terms.
+    // To be called after every step. Checks that each new commit extends all earlier ones, that
+    // each leader has all commits of earlier terms, and that a repair restores all earlier commits.
     Violation observe(Members members);
     // How many commits there have been: a read that begins now must see them.
     std::size_t commits() const { return commits_.size(); }
@@ -71,6 +72,8 @@ class FaultModel {
         raft::Index commit;
         // Until it has come this far again, it is faulty.
         std::optional<Mark> owes;
+        // While it is being repaired: how many commits there were when that began.
+        std::optional<std::size_t> repairs_to;
         friend bool operator==(const Member&, const Member&) = default;
     };
     enum class Standing : std::uint8_t { kSafe, kAtRisk, kExposed };
@@ -89,6 +92,7 @@ class FaultModel {
     void note_state(const raft::Core& member);
     void note_backing(const raft::Core& member, Members members);
     Violation note_commit(const raft::Core& member);
+    Violation check_repair(const raft::Core& member);
     Violation check_leader(const raft::Core& member) const;
 
     std::map<raft::NodeId, Member> members_;

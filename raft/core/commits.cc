@@ -1,0 +1,90 @@
+// What members know to be committed. In textbook Raft the logs alone protect a commit. A disk that
+// was rolled back breaks that, so every message also says which commits its sender knows of:
+//
+// - A response counts only for a leader or candidate whose log contains them.
+// - Members that have committed different entries are rivals, and ignore each other. A member gives
+//   up its data only once a rival has proven that it leads a quorum without it.
+
+#include <algorithm>
+#include <utility>
+
+#include "base/planted.h"
+#include "raft/core/core.h"
+
+namespace raft {
+namespace {
+
+bool is_before(Position a, Position b) {
+    return std::pair(a.term, a.index) < std::pair(b.term, b.index);
+}
+
+bool ignores_commits() {
+    return base::planted(base::PlantedBug::kCommitsIgnored) ||
+           base::planted(base::PlantedBug::kRolledBackVotes) ||
+           base::planted(base::PlantedBug::kVoteForOldLog);
+}
+
+}  // namespace
+
+Position Core::heard() const {
+    return is_before(log_.committed(), committed_elsewhere_) ? committed_elsewhere_ : Position();
+}
+
+bool Core::lacks_commits(Position last) const {
+    return is_before(last, heard());
+}
+
+bool Core::counts(const Message& response) const {
+    return (log_.contains(response.committed) && log_.contains(response.heard)) ||
+           ignores_commits();
+}
+
+bool Core::contradicts(const Message& m) const {
+    const Position own = log_.committed();
+    if (m.committed.index <= own.index) return !log_.contains(m.committed);
+    const bool spans_own = m.protocol > 0 && m.committed_from <= own.index;
+    return spans_own ? m.committed.term != own.term : m.committed.term < own.term;
+}
+
+bool Core::compare_commits(const Message& m) {
+    if (ignores_commits()) return true;
+    const bool differs = contradicts(m);
+    // Such a leader cannot be challenged, so handle_append() decides by its entries.
+    if (differs && m.protocol == 0 && is_from_leader(m.type)) return true;
+    if (differs && config().find(m.from) != nullptr) rivals_.insert(m.from);
+    if (!differs) rivals_.erase(m.from);
+    // Often only the member that has committed more can tell. A new log contradicts nothing.
+    if (differs || (m.rival && log_.commit() > Index(1))) {
+        answer_rival(m);
+        return false;
+    }
+    if (has_other_origin(m) || !is_before(committed_elsewhere_, m.committed)) return true;
+    committed_elsewhere_ = m.committed;
+    if (m.committed.term > hard_.term || (is_leader() && !log_.contains(heard())))
+        become_follower(std::max(m.committed.term, hard_.term), kNobody);
+    return true;
+}
+
+// Neither takes the other's term, so the member that is wrong does not disturb the others.
+void Core::answer_rival(const Message& m) {
+    ++counters_.rival;
+    committed_elsewhere_ = {};  // it may be the rival's
+    const auto answer = [&](MessageType type) {
+        Message out = make(type, m.from);
+        out.reject = type == MessageType::kPreVoteResponse;
+        out.context = type == MessageType::kReadIndex ? kChallenge : 0;
+        send(std::move(out));
+    };
+    if (m.type == MessageType::kPreVote) answer(MessageType::kPreVoteResponse);
+    // It may be of another cluster, whose log began before there were origins.
+    const bool is_ours = m.has_run || (origin_ > kUnnamedOrigin && m.origin == origin_);
+    // Once in a tick, because each read makes the leader send another heartbeat.
+    if (m.type == MessageType::kHeartbeat && is_ours && !std::exchange(has_challenged_, true))
+        answer(MessageType::kReadIndex);
+
+    if (m.context != kChallenge) return;
+    if (m.type == MessageType::kReadIndex && is_leader()) take_read(m.from, kChallenge);
+    if (m.type == MessageType::kReadIndexResponse) diverged_ = true;
+}
+
+}  // namespace raft

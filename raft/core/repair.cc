@@ -1,0 +1,84 @@
+// Members that have lost entries which they may have acknowledged, or votes which they may have
+// given. Such a member does not vote, and its responses count in no quorum. It names its repair
+// with a random number. The leader then appends an entry, and the *others* commit it. That proves
+// that the leader is current, and it ends each election that could still count a forgotten vote.
+// The repair is over once the member durably has that entry.
+//
+// After Alagappan et al., "Protocol-Aware Recovery for Consensus-Based Storage" (FAST 2018).
+
+#include <algorithm>
+
+#include "base/planted.h"
+#include "raft/core/core.h"
+
+namespace raft {
+
+std::uint64_t Core::repair_name() const {
+    return (options_.origin.value() + options_.seed + counters_.repairs) << 1U | 1U;
+}
+
+// Within a term, a follower never drops what it has acknowledged. Earlier releases send only the
+// commit index.
+bool Core::proves_loss(const Message& m) const {
+    if (m.type != MessageType::kHeartbeat && m.type != MessageType::kCommit) return false;
+    if (m.term < hard_.term || base::planted(base::PlantedBug::kRolledBackVotes)) return false;
+    if (std::max(m.index, m.commit) > log_.last_index()) return true;
+    return m.log_term != Term(0) && log_.term(m.index).value_or(m.log_term) != m.log_term;
+}
+
+void Core::check_own_data(const Message& m) {
+    // The sender knows that this member has run, but its log is new: the disk was emptied.
+    const bool lacks_history =
+        log_.last_index() <= Index(1) || (has_other_origin(m) && !has_committed_origin());
+    const bool is_emptied =
+        m.has_run && lacks_history && !base::planted(base::PlantedBug::kEmptiedVotes);
+    // A leader of protocol 0 forgets what a member has acknowledged only with a new term.
+    const bool needs_new_term = m.protocol == 0 && is_from_leader(m.type);
+    if (repairing() ? needs_new_term && proves_loss(m) : is_emptied || proves_loss(m)) {
+        damaged_in_ = std::max(hard_.term, m.term);
+        damaged_ = true;
+        repaired_at_.reset();
+        votes_.reset();
+        become_follower(hard_.term, kNobody);
+    }
+    if (repairing() && needs_new_term && std::max(hard_.term, m.term) <= *damaged_in_)
+        become_follower(*damaged_in_ + 1, kNobody);
+}
+
+void Core::note_repair(Progress& p, const Message& m) {
+    if (m.repair == 0 || m.repair == p.repair) return;
+    append_own(EntryType::kData, nullptr);
+    p.repair = m.repair;
+    p.repair_index = log_.last_index();
+    // It has forgotten its promises, too, and the responses that carry them may still arrive.
+    p.lease_until_ms = 0;
+    lead_.rounds.clear();
+    renew_lease();
+    broadcast_append();
+}
+
+bool Core::counts(const Progress& p) const {
+    return p.repair_index <= log_.commit() || base::planted(base::PlantedBug::kRepairCountsItself);
+}
+
+void Core::follow_repair(const Message& m) {
+    if (repairing() && !repaired_at_ && is_from_leader(m.type)) {
+        const bool confirms =
+            m.protocol > 0 && !base::planted(base::PlantedBug::kRepairUnconfirmed);
+        if (confirms && m.repair == repair_name()) repaired_at_ = m.committed.index;
+        if (!confirms && log_.committed().term == hard_.term) repaired_at_ = log_.commit();
+    }
+    maybe_repaired();
+}
+
+void Core::maybe_repaired() {
+    if (!repaired_at_ || std::min(log_.stable(), log_.commit()) < *repaired_at_) return;
+    // The log already stands where a snapshot ends that is not installed yet.
+    if (install_ || std::ranges::any_of(writes_, &PendingWrite::install)) return;
+    damaged_in_.reset();
+    repaired_at_.reset();
+    repaired_ = true;
+    ++counters_.repairs;
+}
+
+}  // namespace raft
