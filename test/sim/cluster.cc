@@ -23,6 +23,7 @@ Cluster::Cluster(World& world, std::size_t members, bool is_slow)
         if (it != hosts_.end()) it->second->run(std::move(f));
     };
     net_.on_sent = [this](const raft::Message& message) { storms_.sent(message); };
+    net_.on_received = [this](const raft::Message& message) { model_.received(message); };
     max_load_ = 1 + world_.random.below(8);
     lease_reads_ = world_.random.chance(1, 3);
     // One entry a message, or as many as there are.
@@ -30,6 +31,7 @@ Cluster::Cluster(World& world, std::size_t members, bool is_slow)
     value_bytes_ = !is_slow && world_.random.chance(1, 3) ? 4000 : 400;
     with_damage_ = !is_slow && members >= 3 && world_.random.chance(1, 3);
     net_.damages_snapshots = with_damage_;
+    is_upheaval_ = members >= 3 && (with_damage_ || lease_reads_) && world_.random.chance(1, 2);
     size_ = members;
     const bool grows = !is_slow && members >= 3 && world_.random.chance(1, with_damage_ ? 2 : 6);
     for (std::size_t i = 0; i < (grows ? 1 : members); ++i) {
@@ -61,16 +63,33 @@ Host& Cluster::add_host(raft::NodeId id, std::vector<kvstore::Member> initial) {
         watchers_.process_gone(h);
         collect(h);
     };
+    host->on_diverged = [this](Host& h, bool by_hash) { diverged(h, by_hash); };
     return *(hosts_[id] = std::move(host));
 }
 
 void Cluster::fail(std::string why) {
-    if (!failure_) failure_ = std::move(why);
+    if (failure_ || is_beyond_model_) return;
+    failure_ = std::move(why);
+    is_excusable_ = true;
+}
+
+void Cluster::fail_always(std::string why) {
+    if (!failure_ || std::exchange(is_excusable_, false)) failure_ = std::move(why);
+}
+
+void Cluster::diverged(Host& host, bool by_hash) {
+    if (host.astray()) return World::cover("founders that discarded a second cluster");
+    if (by_hash) fail_always(fmt::format("only a hash check finds that {} diverged", host.id()));
+    fail(fmt::format("member {} takes itself for diverged", host.id()));
+    World::cover("members that gave way to a rival");
+    host.was_damaged = host.damaged = true;
+    model_.lost_log(host.id());
 }
 
 void Cluster::start(Host& host) {
     if (host.up() || host.removed) return;
     const base::Status status = host.start();
+    if (host.serves()) model_.started(host.replica().core(), std::exchange(host.is_rolled_back, false));
     if (status || host.up()) return;
     // A disk that is full or fails is a reason; it is tried again.
     World::cover("starts that failed");
@@ -83,11 +102,7 @@ void Cluster::start(Host& host) {
 void Cluster::crash(Host& host, bool power) {
     if (!host.up()) return;
     World::cover(power ? "power failures" : "crashes");
-    const raft::Log& log = host.replica().core().log();
-    const bool has_all_voters = log.config_at(log.stable()).voters() == size_;
     host.crash(power);
-    if (power && with_damage_ && has_all_voters && !host.was_damaged && !host.has_saved_disk())
-        host.save_disk();
 }
 
 void Cluster::collect(Host& host) {
@@ -118,6 +133,7 @@ void Cluster::collect(Host& host) {
     World::cover("snapshots that waited for one", r.installs_waited);
     const kvstore::WatchHub& hub = host.machine().hub();
     World::cover("changes read from history for watchers", hub.history_reads());
+    World::cover("messages of rivals", c.rival);
     if (c.malformed > 0)
         fail(fmt::format("member {} called {} messages malformed", host.id(), c.malformed));
 }
@@ -156,7 +172,6 @@ std::optional<std::string> Cluster::run(Micros duration) {
     client_loop();
     lease_loop();
     watchers_.begin(1 + world_.random.below(4));
-    heals_at_ = duration;
     if (is_slow_)
         run_slowly();
     else if (initial_.size() < size_)
@@ -170,12 +185,13 @@ std::optional<std::string> Cluster::run(Micros duration) {
     const Micros limit = world_.now() + 25 * kSecond;
     while (!failure_ && !converged()) {
         if (world_.now() > limit) {
-            fail("no convergence after healing" + describe());
+            fail_always("no convergence after healing" + describe());
             break;
         }
         run_until(world_.now() + 100 * kMilli);
     }
-    if (!failure_) check_history();
+    if (is_beyond_model_) World::cover("runs that exceeded the fault model");
+    if (!failure_ && !is_beyond_model_) check_history();
     world_.trace(fmt::format("end, {} commands, revision {}", journal_.commands(),
                              journal_.reference().revision()));
     return failure_;
@@ -242,9 +258,9 @@ bool Cluster::converged() {
     Host* lead = leader();
     if (lead == nullptr || final_pending_ > 0) return false;
     // Nobody renews leases any more: they all end.
-    if (!journal_.reference().leases().empty()) return false;
-    if (!watchers_.all_caught_up()) return false;
-    if (lead->applied().index < journal_.last()) return false;
+    if (!is_beyond_model_ && (!journal_.reference().leases().empty() ||
+                              !watchers_.all_caught_up() || lead->applied().index < journal_.last()))
+        return false;
     for (const kvstore::Member& member : lead->replica().members()) {
         Host& host = *hosts_.at(member.id);
         if (host.removed) continue;
@@ -252,7 +268,7 @@ bool Cluster::converged() {
         // Without that, it would vote with an empty disk.
         if (!lead->replica().core().config().find(member.id)->started) return false;
     }
-    if (answered_ > lead->applied().index) {
+    if (!is_beyond_model_ && answered_ > lead->applied().index) {
         fail("an acknowledged write is lost");
         return true;
     }
@@ -286,7 +302,7 @@ bool Cluster::same_bytes() {
         if (content == first) continue;
         const auto [a, b] =
             std::mismatch(first.begin(), first.end(), content.begin(), content.end());
-        fail(fmt::format("members {} and {} do not hold the same bytes: {:?} and {:?}", first_id,
+        fail_always(fmt::format("members {} and {} do not hold the same bytes: {:?} and {:?}", first_id,
                          member.id, a == first.end() ? "" : a->first,
                          b == content.end() ? "" : b->first));
         return true;

@@ -2,8 +2,9 @@
 // Cluster: simulated hosts with members on them, clients, watchers and leases, faults, and a judge
 // that looks after every step.
 //
-// The judge's rules. Election safety: one leader a term. Leader completeness: a leader's log holds
-// every entry applied anywhere. Log matching: same index and term, same past. State machine safety:
+// The judge's rules. Election safety: one leader a term. Log matching: same index and term, same
+// past. Those of FaultModel: no commit is lost. In the end all members hold the same, and no hash
+// check is needed for that. The others hold until the faults exceed the model. State machine safety:
 // every member applies the same commands in the same order, answers them as the Reference does, and
 // holds what the Reference holds, after every crash and snapshot, too. At most once: no write is
 // applied twice. No acknowledged write is lost. Linearizable: an operation sees everything that was
@@ -26,6 +27,7 @@
 #include "test/sim/storms.h"
 #include "test/sim/watchers.h"
 #include "test/sim/world.h"
+#include "test/support/fault_model.h"
 #include "kvstore/history/linearizable.h"
 
 namespace sim {
@@ -70,7 +72,10 @@ class Cluster {
     Host* pick(bool up);
     Host* leader();
     bool run_until(Micros end);
+    // For a rule that holds only within the fault model.
     void fail(std::string why);
+    void fail_always(std::string why);
+    void diverged(Host& host, bool by_hash);
     void heal();
     static void heal_disk(Host& host);
     bool converged();
@@ -126,15 +131,20 @@ class Cluster {
     // faults.cc
     void fault_loop();
     void one_fault();
+    void upheaval_fault();
     void disk_fault();
     void partition();
     void change_members();
     void grow();
     void transfer();
+
+    // data_loss.cc
+    void roll_back();
     void damage();
     void empty(Host& host);
     void corrupt_databases();
     bool may_damage(const Host& host) const;
+    bool tolerates(const raft::Config& config, raft::NodeId also) const;
     bool all_know(const Host& host) const;
 
     // progress.cc
@@ -144,7 +154,6 @@ class Cluster {
 
     // judge.cc
     void judge();
-    void judge_leader(const Host& host);
     void judge_matching();
 
     World& world_;
@@ -157,7 +166,6 @@ class Cluster {
     std::size_t size_ = 0;  // more than initial_: the cluster grows to it
     std::uint64_t last_id_ = 0;
     bool faults_ = true;
-    Micros heals_at_ = 0;
     const bool is_slow_;
     std::optional<Micros> steady_since_;  // no request that began later may time out
     std::size_t next_value_bytes_ = 0;
@@ -167,11 +175,9 @@ class Cluster {
 
     // What the judge knows.
     std::map<raft::Term, raft::NodeId> leaders_;
-    struct Committed {
-        raft::Term term;     // the entry's
-        raft::Term seen_in;  // of the member that was first seen to have it applied
-    };
-    std::map<raft::Index, Committed> committed_;
+    FaultModel model_;
+    bool is_beyond_model_ = false;  // once, a commit was exposed
+    bool is_excusable_ = false;     // failure_
     std::map<std::uint64_t, std::int64_t> writes_;  // applied ones, and their revisions
     std::uint64_t last_write_ = 0;
     raft::Index answered_;  // the latest state that a client has seen
@@ -183,11 +189,12 @@ class Cluster {
     std::vector<CallPtr> calls_;  // all that were ever begun with operations of the history
     std::uint64_t final_pending_ = 0;
     bool changing_ = false;
+    std::vector<raft::Config> proposed_;  // memberships that may still come into force
     bool lease_reads_ = false;
     std::size_t message_bytes_ = 0;
     bool ever_changed_ = false;  // who is a member
-    // Members are damaged in this run; then nobody is added or removed.
     bool with_damage_ = false;
+    bool is_upheaval_ = false;  // its faults come in bursts
 };
 
 }  // namespace sim

@@ -2,24 +2,68 @@
 
 #include <fmt/format.h>
 
-#include "base/check.h"
 #include "raft/core/core.h"
-#include "raft/wal/wal.h"
 #include "test/sim/cluster.h"
 
 namespace sim {
 
 void Cluster::fault_loop() {
     if (!faults_) return;
-    world_.after(world_.random.between(50, 900) * kMilli, [this] {
+    const Micros pause = world_.random.between(is_upheaval_ ? 200 : 50, is_upheaval_ ? 1200 : 900);
+    world_.after(pause * kMilli, [this] {
         if (!faults_) return;
-        if (!storms_.active()) one_fault();
+        if (is_upheaval_) {
+            for (std::uint64_t n = 1 + world_.random.below(4); n > 0; --n)
+                upheaval_fault();
+        } else if (!storms_.active()) {
+            one_fault();
+        }
         fault_loop();
     });
 }
 
+// Several at once, of the kinds that change who can form a quorum with whom.
+void Cluster::upheaval_fault() {
+    base::Random& random = world_.random;
+    Host* host = pick(true);
+    if (host == nullptr) return one_fault();
+    Host* newest_leader = host;
+    for (auto& [id, other] : hosts_)
+        if (other->serves() && other->replica().is_leader() &&
+            other->replica().term() >= newest_leader->replica().term())
+            newest_leader = other.get();
+    switch (random.below(with_damage_ ? 10 : 5)) {
+        case 0:
+        case 1:
+            world_.trace(fmt::format("{} is cut off", newest_leader->id()));
+            net_.heal();
+            for (auto& [id, other] : hosts_) {
+                net_.block(id, newest_leader->id());
+                net_.block(newest_leader->id(), id);
+            }
+            return;
+        case 2:
+            newest_leader->paused_until = world_.now() + random.between(500, 2500) * kMilli;
+            return world_.trace(fmt::format("pause {}", newest_leader->id()));
+        case 3:
+            crash(*host, random.chance(1, 2));
+            return start(*host);
+        case 4:
+            return random.chance(1, 2) ? partition() : change_members();
+        case 5:
+        case 6:
+            damage();
+            for (auto& [id, other] : hosts_)
+                start(*other);
+            return;
+        default:
+            return roll_back();
+    }
+}
+
 void Cluster::one_fault() {
     base::Random& random = world_.random;
+    if (with_damage_ && random.chance(1, 10)) return roll_back();
     switch (random.below(20)) {
         case 0:
         case 1:
@@ -82,7 +126,7 @@ void Cluster::one_fault() {
         default:
             if (random.chance(1, 4)) return transfer();
             if (with_damage_ && random.chance(1, 4)) return corrupt_databases();
-            return with_damage_ ? damage() : change_members();
+            return with_damage_ && random.chance(2, 3) ? damage() : change_members();
     }
 }
 
@@ -138,132 +182,6 @@ void Cluster::partition() {
     for (auto& [a, side_a] : side)
         for (auto& [b, side_b] : side)
             if (side_a != side_b && (!one_way || side_a)) net_.block(a, b);
-}
-
-namespace {
-
-constexpr std::uint64_t kSegmentBytes = 4096;
-
-// What the member would find in its log if it started now. Unless it has initial peers, it knows
-// only those that its log names.
-base::Result<raft::WalRecovered> look_at(SimDisk& disk, raft::NodeId id, bool has_initial_peers) {
-    World scratch(1);
-    SimDisk copy(scratch);
-    copy.files() = disk.files();
-    raft::WalOptions options{7, id, kSegmentBytes};
-    for (std::uint64_t i = 1; has_initial_peers && i <= 3; ++i)
-        options.fallback.peers.push_back({raft::NodeId(i), false, ""});
-    raft::WalRecovered found;
-    const auto opened = raft::Wal::open(copy, options, &found, nullptr);
-    CHECK(opened || !has_initial_peers, "{}", opened ? "" : opened.error().to_string());
-    if (!opened) return opened.error();
-    return found;
-}
-
-// Damages the log where that can be told from a torn write: not in what was written last. Nor
-// before the entry that names the first peer: the member would stop, and need an operator.
-void damage_log(SimDisk& disk, raft::NodeId id, bool misdirect, bool has_initial_peers) {
-    const auto intact = disk.files();
-    const auto before = look_at(disk, id, has_initial_peers);
-    if (!before) return;
-    if (!(misdirect ? disk.misdirect() : disk.rot())) return;
-    World::cover(misdirect ? "writes of the log in a wrong place" : "logs damaged");
-    const auto found = look_at(disk, id, has_initial_peers);
-    if (!found || (found->damage.empty() && found->log.last < before->log.last))
-        disk.files() = intact;
-}
-
-}  // namespace
-
-// So few members are damaged that the others can make it good.
-bool Cluster::may_damage(const Host& host) const {
-    if (changing_) return false;
-    std::size_t members = hosts_.size();
-    std::size_t damaged = 0;
-    for (const auto& [id, other] : hosts_) {
-        // Some may have been removed without our hearing of it.
-        if (other->up()) members = std::min(members, other->replica().core().config().voters());
-        if (other->damaged || other->fs().rotten()) ++damaged;
-    }
-    return !host.damaged && !host.fs().rotten() && (damaged + 1) * 2 < members;
-}
-
-// That it has run: nobody takes it for a new one when it has lost everything.
-bool Cluster::all_know(const Host& host) const {
-    return std::ranges::all_of(hosts_, [&](const auto& entry) {
-        const Host& other = *entry.second;
-        if (other.removed) return true;
-        const raft::Peer* peer =
-            other.up() ? other.replica().core().config().find(host.id()) : nullptr;
-        return peer != nullptr && peer->started;
-    });
-}
-
-void Cluster::empty(Host& host) {
-    World::cover("machines emptied");
-    host.was_damaged = host.damaged = true;
-    host.lose_disk();
-}
-
-// Every member but one loses its database. That one must be able to catch up from their logs.
-void Cluster::corrupt_databases() {
-    const Host* spared = pick(true);
-    if (spared == nullptr) return;
-    const raft::Log& log = spared->replica().core().log();
-    for (const auto& [id, host] : hosts_)
-        if (!host->serves() || host->damaged || host->fs().rotten() ||
-            host->replica().core().log().base().index > std::min(log.commit(), log.stable()) ||
-            host->replica().core().config().voters() != size_)
-            return;
-    World::cover("databases corrupt on a quorum");
-    for (auto& [id, host] : hosts_) {
-        if (host.get() == spared) continue;
-        crash(*host, false);
-        world_.trace(fmt::format("the database of {} is corrupt", id));
-        host->was_damaged = host->damaged = true;
-        host->fs().rot("/db", [](const std::string& name) { return name.ends_with("/CURRENT"); });
-    }
-}
-
-// What was durable goes bad.
-void Cluster::damage() {
-    base::Random& random = world_.random;
-    const bool hits_founder = initial_.size() == 1 && random.chance(1, 2);
-    Host* host = hits_founder ? hosts_.at(initial_.front().id).get() : pick(true);
-    if (host == nullptr || !may_damage(*host) || (hits_founder && !all_know(*host))) return;
-    const std::uint64_t what = hits_founder ? 7 : random.below(all_know(*host) ? 8 : 7);
-    host->was_damaged = true;
-    // A running member may find it while it runs, or never.
-    if (what != 4 || random.chance(1, 2)) crash(*host, random.chance(1, 2));
-    world_.trace(fmt::format("damage of kind {} to {}", what, host->id()));
-    switch (what) {
-        case 0:
-        case 1:
-        case 5:
-            host->damaged = true;
-            return damage_log(host->disk(), host->id(), what == 5, initial_.size() > 1);
-        case 6:
-            if (host->disk().rot_vote()) World::cover("copies of votes damaged");
-            return;
-        case 7:
-            return empty(*host);
-        case 2:
-            World::cover("databases lost");
-            host->damaged = true;
-            return host->fs().remove("/db");
-        case 3:
-            if (host->fs().rot("/db", [](const std::string& name) {
-                    return name.find("/MANIFEST") != std::string::npos ||
-                           name.find("/CURRENT") != std::string::npos;
-                }))
-                World::cover("catalogues of databases damaged");
-            return;
-        default:
-            if (host->fs().rot("/db", [](const std::string& name) {
-                    return name.ends_with(".ldb") || name.ends_with(".log");
-                }))
-                World::cover("tables or logs of databases damaged");
-    }
 }
 
 // As coxctl init and join do. The faults begin when all members vote.
@@ -332,6 +250,19 @@ void Cluster::change_members() {
     } else {
         return;
     }
+    std::vector<raft::ConfigChange> steps;
+    for (const kvstore::MembershipChange& one : changes)
+        steps.push_back({static_cast<raft::ChangeKind>(one.kind), {one.member.id, false, ""}});
+    // Whichever member leads makes the change, to its own membership.
+    std::vector<raft::Config> outcomes;
+    for (const auto& [id, other] : hosts_) {
+        if (!other->serves()) continue;
+        raft::Changed changed = raft::apply_changes(other->replica().core().config(), steps);
+        if (changed.reject != raft::Reject::kNone) continue;
+        if (!tolerates(changed.config, raft::kNobody)) return;
+        outcomes.push_back(std::move(changed.config));
+    }
+    proposed_ = std::move(outcomes);
     world_.trace(
         fmt::format("change of members {} {}", static_cast<int>(change.kind), change.member.id));
     changing_ = ever_changed_ = true;

@@ -170,6 +170,10 @@ kvstore::ReplicaOptions Host::replica_options() {
     options.wal_segment_bytes = 256 << 10;
     if (options_.has_defaults) return options;
     options.tick = base::Millis(50);
+    if (options_.lease_reads) {
+        options.lease_reads = world_.random.chance(7, 8);
+        options.election_min = base::Millis(world_.random.chance(1, 3) ? 2000 : 300);
+    }
     options.wal_segment_bytes = 4096;
     options.compact_log_bytes = 12288;
     options.keep_entries = options_.keep_entries;
@@ -202,9 +206,12 @@ void Host::restore() {
 }
 
 void Host::roll_back_disk() {
-    auto [log, database] = *std::exchange(saved_, std::nullopt);
+    auto [log, database] = *saved_;
+    is_rolled_back = true;
+    astray_ = must_discard_ = has_discarded_ = false;
     disk_.files() = std::move(log);
     fs_.roll_back(std::move(database));
+    save_disk();  // a copy that the process does not write to
 }
 
 void Host::lose_disk() {
@@ -215,16 +222,16 @@ void Host::lose_disk() {
 }
 
 void Host::watch_history() {
-    const auto diverged = [this] {
-        if (!astray_) journal_.fail(fmt::format("member {} takes itself for diverged", id()));
-        World::cover("founders that discarded a second cluster");
+    const auto diverged = [this](bool by_hash) {
+        on_diverged(*this, by_hash);
         must_discard_ = true;
         crash(false);
     };
     SimTimers timers(*this);
     hash_check_ = std::make_unique<kvstore::HashCheck>(
-        timers, *machine_, *replica_, kvstore::HashCheck::Options{base::Millis(3000), diverged});
-    replica_->on_diverged(diverged);
+        timers, *machine_, *replica_,
+        kvstore::HashCheck::Options{base::Millis(3000), [diverged] { diverged(true); }});
+    replica_->on_diverged([diverged] { diverged(false); });
     if (!astray_) return;
     etcdserverpb::PutRequest put;
     put.set_key("astray");

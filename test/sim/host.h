@@ -36,7 +36,7 @@ class Host {
         raft::NodeId id;
         std::vector<kvstore::Member> initial_members;  // empty: it joins
         std::uint64_t keep_entries = 0;
-        bool lease_reads = false;
+        bool lease_reads = false;  // mostly, and with another election timeout at each start
         std::size_t message_bytes = 1 << 20;
         bool has_defaults = false;  // the timeouts and the log retention of a real member
     };
@@ -66,6 +66,8 @@ class Host {
     // It has founded a cluster of its own on an empty disk, and has not followed a leader of the
     // real one since. No client uses it, and no rule applies to it.
     bool astray() const { return astray_; }
+    // Whether its flags name other members, whom it could ask for a log that it has lost.
+    bool has_initial_peers() const { return !has_discarded_ && options_.initial_members.size() > 1; }
     bool serves() const { return up() && !astray_; }
 
     // The power will fail in the middle of something: at the n-th change of a file from now on.
@@ -94,6 +96,9 @@ class Host {
     bool removed = false;      // from the cluster: stays down
     bool damaged = false;      // and not yet repaired
     bool was_damaged = false;  // ever, by us
+    bool is_rolled_back = false;  // since it last ran
+    // Called when it has found that its history is not the cluster's, and how.
+    std::function<void(Host&, bool by_hash)> on_diverged;
     // Called before the process is gone.
     std::function<void(Host&)> on_end;
     bool start_may_fail = false;  // its disk is full, or fails

@@ -8,6 +8,7 @@
 namespace sim {
 
 void Cluster::judge() {
+    std::vector<const raft::Core*> cores;
     for (auto& [id, host] : hosts_) {
         if (!host->serves()) continue;
         const raft::Core& core = host->replica().core();
@@ -21,32 +22,21 @@ void Cluster::judge() {
             World::cover("new members taken for emptied ones");
             host->was_damaged = true;
         }
-        const raft::Position applied = host->applied();
-        const auto [it, first] =
-            committed_.emplace(applied.index, Committed{applied.term, core.term()});
-        if (!first && it->second.term != applied.term)
-            fail(fmt::format("entry {} applied with terms {} and {}", applied.index,
-                             it->second.term, applied.term));
+        cores.push_back(&core);
         if (!core.is_leader()) continue;
         const auto [known, is_new] = leaders_.emplace(core.term(), id);
         if (known->second != id)
-            fail(fmt::format("two leaders in term {}: {} and {}", core.term(), known->second, id));
+            fail_always(fmt::format("two leaders in term {}: {} and {}", core.term(), known->second, id));
         if (is_new) {
             world_.trace(fmt::format("member {} leads in term {}", id, core.term()));
-            judge_leader(*host);
             storms_.elected(*host);
         }
     }
+    if (auto violation = model_.observe(cores)) fail_always(*std::move(violation));
+    if (with_damage_ && model_.is_exceeded() && !std::exchange(is_beyond_model_, true))
+        world_.trace("the faults exceed the model");
+    if (is_beyond_model_ && std::exchange(is_excusable_, false)) failure_.reset();
     if (world_.events_run() % 256 == 0) judge_matching();
-}
-
-// What was applied anywhere is in the log of every later leader.
-void Cluster::judge_leader(const Host& host) {
-    const raft::Log& log = host.replica().core().log();
-    for (auto it = committed_.lower_bound(log.base().index); it != committed_.end(); ++it)
-        if (log.term(it->first) != it->second.term && it->second.seen_in <= host.replica().term())
-            return fail(fmt::format("leader {} of term {} lacks the committed entry {}", host.id(),
-                                    host.replica().term(), it->first));
 }
 
 // Two logs that agree at one index agree at all before it.
@@ -62,7 +52,7 @@ void Cluster::judge_matching() {
                  i >= low && i > raft::Index(0); --i) {
                 const bool same = x.term(i) == y.term(i);
                 if (agreed && !same)
-                    return fail(
+                    return fail_always(
                         fmt::format("logs of {} and {} agree after {} but not there", a, b, i));
                 agreed = agreed || same;
             }

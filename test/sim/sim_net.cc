@@ -85,6 +85,7 @@ void SimNet::deliver(std::string bytes, raft::NodeId from, raft::NodeId to) {
         CHECK(message.has_value(), "the wire format does not read what it wrote");
         if (world_.verbose) world_.trace(raft::to_string(*message));
         it->second->heard_.insert(message->from);
+        if (on_received) on_received(*message);
         it->second->handler_->on_message(std::move(*message));
     });
 }

@@ -71,6 +71,8 @@ class SimNet {
     bool damages_snapshots = false;
     // Told of every message that is on its way.
     std::function<void(const raft::Message&)> on_sent;
+    // Told of every message just before a member gets it.
+    std::function<void(const raft::Message&)> on_received;
 
     bool passes(raft::NodeId from, raft::NodeId to) const {
         return blocked_.count({from, to}) == 0;

@@ -105,14 +105,6 @@ void Storms::begin_emptied() {
     second_ = followers[cluster_.world_.random.below(2)];
     Host& second = *cluster_.hosts_.at(second_);
     if (!cluster_.may_damage(second) || !cluster_.all_know(second)) return;
-    // The leader must have the time to notice it.
-    rolls_back_ = cluster_.with_damage_ && cluster_.world_.now() + 2 * kRest < cluster_.heals_at_;
-    if (rolls_back_) {
-        for (auto& [id, host] : cluster_.hosts_)
-            Cluster::heal_disk(*host);
-        cluster_.crash(second, true);
-        cluster_.start(second);
-    }
     cluster_.world_.trace("storm over a member that loses data");
     stage_ = Stage::kThirdBehind;
     until_ = cluster_.world_.now() + kBehind;
@@ -125,31 +117,13 @@ void Storms::begin_emptied() {
 void Storms::empty_one() {
     Host& second = *cluster_.hosts_.at(second_);
     if (!cluster_.may_damage(second)) return end();
-    if (rolls_back_ && second.has_saved_disk()) return roll_back_one();
-    lose_leader();
-    cluster_.crash(second, true);
-    cluster_.empty(second);
-    cluster_.start(second);
-}
-
-void Storms::roll_back_one() {
-    Host& second = *cluster_.hosts_.at(second_);
-    if (!second.up() || !cluster_.hosts_.at(first_)->up()) return end();
-    stage_ = Stage::kRolledBack;
-    until_ = cluster_.world_.now() + kRest;
-    World::cover("disks rolled back");
-    cluster_.world_.trace(fmt::format("the disk of {} is rolled back", second_));
-    second.was_damaged = true;
-    cluster_.crash(second, true);
-    second.roll_back_disk();
-    cluster_.start(second);
-}
-
-void Storms::lose_leader() {
     stage_ = Stage::kEmptiedAsked;
     until_ = cluster_.world_.now() + kRest;
     cluster_.crash(*cluster_.hosts_.at(first_), true);
     cluster_.net_.heal();
+    cluster_.crash(second, true);
+    cluster_.empty(second);
+    cluster_.start(second);
 }
 
 void Storms::sent(const raft::Message& m) {
@@ -191,7 +165,6 @@ void Storms::elected(const Host& host) {
 
 void Storms::step() {
     if (!active()) return;
-    if (cluster_.world_.now() > until_ && stage_ == Stage::kRolledBack) return lose_leader();
     if (cluster_.world_.now() > until_) return stage_ == Stage::kThirdBehind ? empty_one() : end();
     if (stage_ != Stage::kSecondLeaderAlone) return;
     Host& second = *cluster_.hosts_.at(second_);

@@ -49,16 +49,12 @@ class Storms {
         // had: with the first it would be a majority that lacks it.
         kThirdBehind,
         kEmptiedAsked,
-        // The same, but the second returns with an older disk, and hears the leader for a while.
-        kRolledBack,
     };
 
     void begin_vote();
     void begin_old_entry();
     void begin_emptied();
     void empty_one();
-    void roll_back_one();
-    void lose_leader();
     // Nothing that `from` says from now on, nor what is under way, is heard.
     void mute(raft::NodeId from);
     void deafen(raft::NodeId to);
@@ -67,7 +63,6 @@ class Storms {
 
     Cluster& cluster_;
     Stage stage_ = Stage::kNone;
-    bool rolls_back_ = false;
     Micros until_ = 0;
     raft::NodeId first_;
     raft::NodeId second_;
