@@ -33,7 +33,8 @@ void Node::propose(Command command, Done<T> done, const Caller& caller) {
         fill_header(response->mutable_header());
         d(std::move(*response));
     };
-    replica_.propose(std::move(bytes), std::move(answer), machine_.takes_long(command));
+    replica_.propose(std::move(bytes), std::move(answer), machine_.takes_long(command),
+                     caller.has_left);
 }
 
 template <class T, class Read>

@@ -2,6 +2,7 @@
 // Caller: on whose behalf a request is made. A value.
 
 #include <cstdint>
+#include <functional>
 #include <string>
 
 namespace kvstore {
@@ -13,6 +14,8 @@ struct Caller {
     std::string user;
     // The revision of users and roles in which the user was recognized; 0 when nobody was.
     std::uint64_t auth_revision = 0;
+    // Whether the client has stopped waiting. Empty: it never does.
+    std::function<bool()> has_left = nullptr;
 
     // Somebody from outside who has not said who they are.
     static Caller nobody() {

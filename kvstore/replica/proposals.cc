@@ -23,7 +23,8 @@ std::optional<Proposals::One> Proposals::only_one(std::string_view payload) {
     return whole && count == 1 ? out : std::nullopt;
 }
 
-void Proposals::add(std::string payload, bool alone, base::Millis deadline, Callback done) {
+void Proposals::add(std::string payload, bool alone, base::Millis deadline, Callback done,
+                    std::function<bool()> is_abandoned) {
     unsent_.push_back(base_ + pending_.size());
     bytes_ += payload.size();
     ++live_;
@@ -31,6 +32,7 @@ void Proposals::add(std::string payload, bool alone, base::Millis deadline, Call
     p.payload = std::move(payload);
     p.alone = alone;
     p.done = std::move(done);
+    p.is_abandoned = std::move(is_abandoned);
     p.deadline = deadline;
     pending_.push_back(std::move(p));
 }
@@ -47,6 +49,10 @@ Proposals::Batch Proposals::next_batch(std::size_t max_bytes, raft::Term term) {
             continue;
         }
         Pending& p = pending_[sequence - base_];
+        if (p.is_abandoned && p.is_abandoned()) {
+            unsent_.pop_front();
+            continue;
+        }
         const bool full = out.payload.size() + p.payload.size() > max_bytes;
         if (out.count > 0 && (full || p.alone)) break;
         if (out.count == 0) {

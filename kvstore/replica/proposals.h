@@ -38,7 +38,8 @@ class Proposals {
         : node_(node), base_(first_sequence), last_context_(first_sequence) {}
 
     // `alone`: it shares its batch with no other.
-    void add(std::string payload, bool alone, base::Millis deadline, Callback done);
+    void add(std::string payload, bool alone, base::Millis deadline, Callback done,
+             std::function<bool()> is_abandoned = nullptr);
     bool has_unsent() const { return !unsent_.empty(); }
     std::size_t size() const { return live_; }
     std::size_t bytes() const { return bytes_; }
@@ -76,6 +77,7 @@ class Proposals {
         std::string payload;
         bool alone = false;
         Callback done;
+        std::function<bool()> is_abandoned;
         base::Millis deadline{0};
         std::uint64_t context = 0;  // of its batch; 0: waits to be sent
         raft::Term term;            // it was sent in

@@ -277,7 +277,8 @@ void Replica::Impl::on_unreachable(NodeId peer) {
 
 // ------------------------------------------------------------------ requests
 
-void Replica::Impl::propose(std::string payload, bool alone, ProposeCallback done) {
+void Replica::Impl::propose(std::string payload, bool alone, ProposeCallback done,
+                            std::function<bool()> is_abandoned) {
     if (stopping) return later([done = std::move(done)]() mutable { done(errors::stopped()); });
     const auto refuse = [&](base::Error error) {
         later([done = std::move(done), error = std::move(error)]() mutable { done(error); });
@@ -288,7 +289,8 @@ void Replica::Impl::propose(std::string payload, bool alone, ProposeCallback don
     if (proposals.size() >= options.max_pending_requests ||
         proposals.bytes() + payload.size() > options.max_pending_bytes)
         return refuse(errors::too_many_requests());
-    proposals.add(std::move(payload), alone, request_deadline(), std::move(done));
+    proposals.add(std::move(payload), alone, request_deadline(), std::move(done),
+                  std::move(is_abandoned));
     schedule_flush();
 }
 
@@ -416,8 +418,9 @@ base::Result<std::unique_ptr<Replica>> Replica::open(ReplicaOptions options, Sta
 Replica::Replica(std::unique_ptr<Impl> impl) : impl_(std::move(impl)) {}
 Replica::~Replica() = default;
 
-void Replica::propose(std::string payload, ProposeCallback done, bool alone) {
-    impl_->propose(std::move(payload), alone, std::move(done));
+void Replica::propose(std::string payload, ProposeCallback done, bool alone,
+                      std::function<bool()> is_abandoned) {
+    impl_->propose(std::move(payload), alone, std::move(done), std::move(is_abandoned));
 }
 void Replica::read_index(ReadCallback done) {
     impl_->read_index(std::move(done));

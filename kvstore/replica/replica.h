@@ -122,8 +122,10 @@ class Replica {
     // applied it. On any member. All proposals made in one turn of the loop share a log entry. A
     // proposal is applied at most once: it is repeated after a change of leader only when it is
     // certain that it was lost. On a timeout it may still be applied later. `alone`: it gets an
-    // entry of its own, so that it can be applied aside (StateMachine::takes_long).
-    void propose(std::string payload, ProposeCallback done, bool alone = false);
+    // entry of its own, so that it can be applied aside (StateMachine::takes_long). Once
+    // `is_abandoned` returns true, the proposal is no longer sent, and times out.
+    void propose(std::string payload, ProposeCallback done, bool alone = false,
+                 std::function<bool()> is_abandoned = nullptr);
     // Linearizable reads: `done` runs once this member's state includes everything that was
     // acknowledged anywhere before the call. On any member. Batched.
     void read_index(ReadCallback done);

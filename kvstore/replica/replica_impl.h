@@ -94,7 +94,8 @@ struct Replica::Impl final : raft::PeerHandler {
     void fail_calls(const base::Error& error, const std::function<bool(const PendingCall&)>& chosen);
 
     // --- requests (replica.cc)
-    void propose(std::string payload, bool alone, ProposeCallback done);
+    void propose(std::string payload, bool alone, ProposeCallback done,
+                 std::function<bool()> is_abandoned);
     void read_index(ReadCallback done, bool awaits_apply = true);
     void transfer_leadership(raft::NodeId target, DoneCallback done);
     void change_membership(const std::vector<MembershipChange>& list, MembersCallback done);

@@ -33,6 +33,7 @@ class Gate {
     Gate& operator=(const Gate&) = delete;
 
     bool enabled() const;
+    bool knows_leader() const;
     Node& node() { return node_; }
     StateGuard& guard() { return guard_; }
     base::Loop& loop() { return loop_; }
@@ -76,7 +77,6 @@ class Gate {
         return token.empty() ? call.metadata("authorization") : token;
     }
     bool is_learner() const;
-    bool knows_leader() const;
     static bool learner_serves(std::string_view path);
     base::Status has_data_for(std::string_view path) const;
     void resolve_enabled(std::string_view path, std::string_view token,

@@ -94,9 +94,11 @@ void unary(GatedService& gated, std::string path, Handle handle) {
         if (!request.ParseFromArray(message.data(), static_cast<int>(message.size())))
             return call->fail(unreadable_message());
         auto& asked = *call;
-        auto resolved = [handle, call = std::move(call),
+        auto resolved = [handle, call = std::move(call), has_leader = gate->knows_leader(),
                          r = std::move(request)](base::Result<Caller> caller) mutable {
             if (!caller) return call->fail(caller.error());
+            // A write that waits for a leader must not take effect long after its client has left.
+            if (!has_leader) caller->has_left = [call] { return call->closed(); };
             auto done = [call = std::move(call)](base::Result<Response> result) {
                 answer(*call, result);
             };

@@ -109,6 +109,18 @@ def a_write_that_a_rollback_has_cost_is_saved_by_the_member_that_had_it():
     kill(*members)
 
 
+def a_write_is_dropped_if_its_client_leaves_before_there_is_a_leader():
+    alone, *others = members = restored("left", "right", "right", "right")
+    start(*members)
+    kill(*others)
+    eventually("no leader", lambda: has_metric(alone, "etcd_server_has_leader 0"))
+    alone.refused("deadline exceeded", "put", "key", "late", "--command-timeout=500ms")
+    start(*others)
+    alone.etcdctl("put", "other", "value")
+    equal(value_of(alone), "right")
+    kill(*members)
+
+
 def two_lost_databases_are_fetched_from_a_member_whose_log_is_behind():
     a, b, behind = members = restored("two", "right", "right", "right")
     start(a, b)
@@ -247,6 +259,7 @@ main(
     [
         a_member_with_an_old_disk_catches_up,
         a_write_that_a_rollback_has_cost_is_saved_by_the_member_that_had_it,
+        a_write_is_dropped_if_its_client_leaves_before_there_is_a_leader,
         two_lost_databases_are_fetched_from_a_member_whose_log_is_behind,
         a_copy_of_wrong_data_does_not_outvote_the_good_member,
         nothing_is_replaced_until_the_alarm_is_disarmed,
