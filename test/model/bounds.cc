@@ -41,6 +41,7 @@ base::Result<Bounds> parse_bounds(std::string_view text) {
             *number->second = static_cast<std::uint8_t>(word.back() - '0');
         } else {
             std::vector<std::string> names;
+            names.reserve(numbers.size());
             for (const auto& [name, value] : numbers)
                 names.push_back(name);
             return base::invalid_argument(fmt::format(
