@@ -35,7 +35,9 @@ Core::Core(CoreOptions options, Recovered recovered, EntrySource& source)
     if (base::planted(base::PlantedBug::kPromiseForgotten)) hard_.promise_ms = 0;
     if (leases()) hard_.promise_ms = std::max(hard_.promise_ms, options_.promise_ms);
     const bool is_alone = config().voters() == 1 && config().is_voter(options_.id);
-    if (hard_.promise_ms == 0 || hard_.term <= Term(1) || is_alone) inherited_until_ms_ = 0;
+    // A leader that is removing itself relies on the promise until that is committed.
+    const bool owes_nobody = is_alone && log_.config_index() <= log_.commit();
+    if (hard_.promise_ms == 0 || hard_.term <= Term(1) || owes_nobody) inherited_until_ms_ = 0;
     told_ = {role_, leader_, hard_.term};
     // The first wait is short: at the start of a cluster nobody leads, and in a running one the
     // pre-vote keeps this from disturbing anyone.

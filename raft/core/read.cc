@@ -25,7 +25,8 @@ void Core::handle_read_index(const Message& m) {
 }
 
 Reject Core::take_read(NodeId from, std::uint64_t context) {
-    if (holds_lease()) {
+    // A rolled-back disk may have forgotten a promise, and a rival's data depends on the response.
+    if (holds_lease() && context != kChallenge) {
         ++counters_.reads;
         ++counters_.lease_reads;
         answer_read(from, context, log_.commit());

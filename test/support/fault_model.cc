@@ -67,11 +67,8 @@ bool FaultModel::extends(Position later, Position earlier) const {
 
 void FaultModel::put_at_risk(Commit& commit, NodeId except) const {
     if (commit.standing == Standing::kSafe) commit.standing = Standing::kAtRisk;
-    for (const auto& [id, member] : members_) {
-        const bool has_it =
-            member.durable.term >= commit.at.term && member.durable.index >= commit.at.index;
-        if (id != except && !has_it) commit.unaware |= bit_of(id);
-    }
+    for (const auto& [id, member] : members_)
+        if (id != except && !extends(member.durable, commit.at)) commit.unaware |= bit_of(id);
 }
 
 void FaultModel::lost_log(NodeId id) {
@@ -116,17 +113,21 @@ void FaultModel::note_backing(const Core& member, Members members) {
     const Core* backed = backed_by(member, members);
     if (backed == nullptr) return;
     for (Commit& commit : commits_) {
-        if (commit.standing != Standing::kAtRisk || has_entry(*backed, commit.at)) continue;
+        if (commit.standing != Standing::kAtRisk) continue;
+        // What the other side of a fork has compacted cannot be compared.
+        const Position base = backed->log().base();
+        const bool is_compacted = commit.at.index < base.index;
+        if (is_compacted ? extends(base, commit.at) : has_entry(*backed, commit.at)) continue;
         const bool knows =
             (commit.informed & bit_of(member.id())) != 0 ||
             (member.log().commit() >= commit.at.index && has_entry(member, commit.at));
-        if (!knows) commit.unaware |= bit_of(member.id());
+        if (!knows || is_compacted) commit.unaware |= bit_of(member.id());
         if (backed->config().majority([&](NodeId id) { return commit.unaware & bit_of(id); }))
             commit.standing = Standing::kExposed;
     }
 }
 
-FaultModel::Violation FaultModel::note_commit(const Core& member) {
+FaultModel::Violation FaultModel::note_commit(const Core& member, Members members) {
     const raft::Log& log = member.log();
     const Index before = std::exchange(members_[member.id()].commit, log.commit());
     if (log.commit() <= std::max(before, Index(1))) return {};
@@ -144,8 +145,9 @@ FaultModel::Violation FaultModel::note_commit(const Core& member) {
     };
     if (is_forgotten || has_forked_ || std::ranges::any_of(commits_, is_given_up)) {
         put_at_risk(made, member.id());
-        if (member.config().majority([&](NodeId id) { return made.unaware & bit_of(id); }))
-            made.standing = Standing::kExposed;
+        const auto is_unaware = [&](NodeId id) { return (made.unaware & bit_of(id)) != 0; };
+        for (const Core* other : members)
+            if (other->config().majority(is_unaware)) made.standing = Standing::kExposed;
     }
     for (Commit& earlier : newest_first) {
         if (extends(made.at, earlier.at)) {
@@ -199,7 +201,7 @@ FaultModel::Violation FaultModel::observe(Members members) {
         for (const Core* member : members)
             note_backing(*member, members);
     for (const Core* member : members)
-        if (auto violation = note_commit(*member)) return violation;
+        if (auto violation = note_commit(*member, members)) return violation;
     for (const Core* member : members) {
         if (auto violation = check_leader(*member)) return violation;
         if (auto violation = check_repair(*member)) return violation;

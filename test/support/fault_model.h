@@ -91,7 +91,7 @@ class FaultModel {
     void put_at_risk(Commit& commit, raft::NodeId except) const;
     void note_state(const raft::Core& member);
     void note_backing(const raft::Core& member, Members members);
-    Violation note_commit(const raft::Core& member);
+    Violation note_commit(const raft::Core& member, Members members);
     Violation check_repair(const raft::Core& member);
     Violation check_leader(const raft::Core& member) const;
 
