@@ -53,15 +53,18 @@ void plant([[maybe_unused]] const std::string& name) {
 // simulator changes, an outdated entry only makes the search longer.
 std::uint64_t promising_seed(std::string_view bug) {
     static const std::map<std::string_view, std::uint64_t> kSeeds{
-        {"acknowledge-before-durable", 3282}, {"commit-old-term", 3131},
-        {"emptied-votes", 3211},              {"learner-counts", 3146},
-        {"snapshot-not-atomic", 3473},        {"stale-read-index", 3045},
-        {"stalled-leader-revokes", 3408},     {"tail-cut-too-far", 3188},
-        {"vote-not-synced", 3055},            {"state-takes-log", 3449},
-        {"aside-seen-early", 3125},           {"watch-loses-delete", 3019},
-        {"vote-for-old-log", 3011},           {"rolled-back-votes", 3026},
-        {"election-starts-over", 3032},       {"read-starts-over", 3016},
-        {"control-behind-bulk", 3024}};
+        {"vote-not-synced", 3321},            {"stale-read-index", 3045},
+        {"learner-counts", 3189},             {"acknowledge-before-durable", 3419},
+        {"commit-old-term", 4042},            {"watch-loses-delete", 3019},
+        {"stalled-leader-revokes", 3421},     {"tail-cut-too-far", 3315},
+        {"snapshot-not-atomic", 3889},        {"vote-for-old-log", 3011},
+        {"aside-seen-early", 3125},           {"emptied-votes", 3238},
+        {"same-origin", 3085},                {"rolled-back-votes", 3084},
+        {"election-starts-over", 3032},       {"read-starts-over", 3032},
+        {"control-behind-bulk", 3024},        {"state-takes-log", 3581},
+        {"unnamed-terms", 3197},              {"commits-ignored", 3505},
+        {"repair-counts-itself", 4207},       {"repair-unconfirmed", 3086},
+        {"lease-by-own-setting", 3585},       {"promise-forgotten", 4955}};
     const auto found = kSeeds.find(bug);
     return found != kSeeds.end() ? found->second : 3001;
 }
