@@ -4,8 +4,8 @@
 import contextlib
 import json
 import pathlib
+import re
 import shutil
-import time
 import urllib.request
 from concurrent.futures import ThreadPoolExecutor
 
@@ -80,6 +80,11 @@ def a_member_with_an_old_disk_catches_up():
     kill(*members)
 
 
+def has_commit_record(segment, index):
+    """Whether the segment has a record of one byte, of type 2, for this index. Format: raft/wal/record.h."""
+    return re.search(rb"(?s)\x01\x00\x00\x00.{12}\x02" + re.escape(bytes([index])), segment.read_bytes())
+
+
 def a_write_that_a_rollback_has_cost_is_saved_by_the_member_that_had_it():
     members = restored("fork", "right", "right", "right")
     start(*members)
@@ -90,14 +95,17 @@ def a_write_that_a_rollback_has_cost_is_saved_by_the_member_that_had_it():
     eventually("a write of two members", lambda: leader.etcdctl("put", "key", "lost"))
     kill(old)
 
-    # No entry follows that could carry the commit index.
-    def knows_after_a_crash():
-        time.sleep(2)
-        kill(leader)
-        leader.start()
-        return eventually("a read", lambda: leader.etcdctl("get", "key", "--consistency=s", "--print-value-only"))
+    def commit_index():
+        with contextlib.suppress(OSError):
+            return int(re.search(r"\netcd_server_proposals_committed_total (\d+)", leader.http("/metrics")[1])[1])
 
-    eventually("the commit to outlast a crash", lambda: knows_after_a_crash().strip() == "lost")
+    # No entry follows that could carry the commit index.
+    before = commit_index()
+    segment = max(pathlib.Path(leader.directory).glob("log/*.wal"))
+    eventually("the commit record", lambda: has_commit_record(segment, before))
+    kill(leader)
+    leader.start()
+    equal(eventually("the restart", commit_index), before, "the commit index")
     kill(leader)
     shutil.rmtree(old.directory)
     shutil.move(f"{root}/fork-copy", old.directory)
