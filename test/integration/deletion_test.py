@@ -273,7 +273,7 @@ def the_api_server_does_not_start_on_encrypted_values():
     c.cluster("start-member", "m1", check=False)
     logs = [path for path in pathlib.Path(c.dir).rglob("*log") if path.is_file()]
     eventually(
-        "the error", lambda: any(b"is encrypted with k8s:enc:aescbc:v1:key1," in log.read_bytes() for log in logs)
+        "the error", lambda: any(b"is encrypted with k8s:enc:aescbc:v1:key1" in log.read_bytes() for log in logs)
     )
     equal(c.kubectl("get", "--raw", "/readyz", check=False)[0], 1)
 

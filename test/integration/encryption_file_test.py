@@ -118,7 +118,7 @@ def an_unchanged_update_rewrites_only_a_stale_object():
 def a_missing_key_keeps_the_server_unready():
     b.configure(aes("k2"), IDENTITY)
     b.start()
-    eventually("the error", lambda: "default/one is encrypted with k8s:enc:aesgcm:v1:k1," in b.log())
+    eventually("the error", lambda: "default/one is encrypted with k8s:enc:aesgcm:v1:k1" in b.log())
     equal(b.send("GET", "/readyz")[0], 500)
     b.configure(aes("k1"), IDENTITY)
     b.start()
