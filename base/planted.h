@@ -48,7 +48,7 @@ enum class PlantedBug {
 #ifdef COXSWAIN_PLANTED_BUGS
 // Whether this one is planted.
 bool planted(PlantedBug bug);
-// By its name, as in kPlantedBugs below; false: there is none of that name. "" plants none.
+// By its name, as in kPlantedBugs below; false for an unknown name. "" removes the bug.
 bool plant(std::string_view name);
 #else
 constexpr bool planted(PlantedBug) {
