@@ -235,7 +235,6 @@ if with_programs
   subdir('hosts')
   subdir('hollow')
   subdir('simulate')
-  subdir('top')
   subdir('tools')
 endif
 subdir('packaging')

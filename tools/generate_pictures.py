@@ -59,7 +59,7 @@ MANIFESTS = [
         },
     },
 ]
-# One line as top/terminal.cc draws it: its number, its SGR style and its text.
+# One line as tools/coxctl/top/terminal.cc draws it: its number, its SGR style and its text.
 DRAWN_LINE = re.compile(r"\x1b\[(\d+);1H\x1b\[2K\x1b\[([\d;]+)m(.*?)\x1b\[0m")
 STYLES = {"0": "plain", "7": "heading", "1;31": "warning"}
 

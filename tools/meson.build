@@ -6,7 +6,7 @@ sources = files(
   'coxswain/control_config.cc', 'coxswain/upstream_program.cc', 'coxswain/etcd_program.cc', 'coxswain/flag_values.cc',
   'coxswain/hollow_config.cc', 'coxswain/store_config.cc')
 flags_lib = static_library('flags', joined ? run_command(join, sources, check: true).stdout().strip().split('\n') : sources,
-  override_options: small, dependencies: [lifecycle_dep, dep_cli])
+  override_options: small, dependencies: [hosts_dep, dep_cli])
 sources = files(
   'coxswain/api_role.cc', 'coxswain/balancer_support.cc', 'coxswain/certificate_signer.cc', 'coxswain/control_role.cc', 'coxswain/coxswain.cc',
   'coxswain/host_role.cc', 'coxswain/role_listener.cc',
@@ -15,14 +15,15 @@ coxswain_exe = executable('coxswain', joined ? run_command(join, sources, check:
   install: true, link_with: [flags_lib, describe_lib, crash_lib],
   # Aligned, so that the code can be in huge pages (base/huge_pages.h).
   link_args: '-Wl,-z,max-page-size=0x200000',
-  dependencies: [program_dep, dep_jemalloc, dep_cli, lifecycle_dep, kv_server_dep, kv_host_dep, apiserver_dep, controllers_dep, hollow_nodes_dep, simulate_dep])
+  dependencies: [program_dep, dep_jemalloc, dep_cli, hosts_dep, kv_server_dep, kv_host_dep, apiserver_dep, controllers_dep, hollow_nodes_dep, simulate_dep])
 
 # The clients that coxctl runs against a cluster.
 sources = files(
   'coxctl/bench/command.cc', 'coxctl/bench/load.cc', 'coxctl/bench/report.cc',
-  'coxctl/chaos/chaos.cc', 'coxctl/chaos/command.cc', 'coxctl/chaos/counters.cc', 'coxctl/chaos/deployment.cc', 'coxctl/chaos/workload.cc')
+  'coxctl/chaos/chaos.cc', 'coxctl/chaos/command.cc', 'coxctl/chaos/counters.cc', 'coxctl/chaos/deployment.cc', 'coxctl/chaos/workload.cc',
+  'coxctl/top/sample.cc', 'coxctl/top/sampler.cc', 'coxctl/top/terminal.cc', 'coxctl/top/top.cc', 'coxctl/top/view.cc')
 load_lib = static_library('coxctl_load', joined ? run_command(join, sources, check: true).stdout().strip().split('\n') : sources,
-  override_options: small, dependencies: [dep_cli, lifecycle_dep, kv_history_clients_dep])
+  override_options: small, dependencies: [dep_cli, host_commands_dep, kv_history_clients_dep])
 
 sources = files(
   'coxctl/admin_commands.cc', 'coxctl/balancer_commands.cc', 'coxctl/cluster_commands.cc', 'coxctl/coxctl.cc', 'coxctl/explain_command.cc',
@@ -36,6 +37,6 @@ sources += files(
   'coxctl/output.cc', 'coxctl/responses.cc', 'coxctl/store_connection.cc', 'coxctl/stored_value.cc', 'coxctl/txn_command.cc',
   'coxctl/watch_command.cc', 'coxctl/doctor_command.cc')
 coxctl_exe = executable('coxctl', joined ? run_command(join, sources, check: true).stdout().strip().split('\n') : sources,
-  install: true, link_with: [describe_lib, load_lib, migration_lib, worker_lib], override_options: small,
-  dependencies: [program_dep, dep_cli, lifecycle_dep, scheduler_dep, top_dep])
+  install: true, link_with: [describe_lib, load_lib], override_options: small,
+  dependencies: [program_dep, dep_cli, host_commands_dep, scheduler_dep])
 alias_target('bin', coxswain_exe, coxctl_exe)

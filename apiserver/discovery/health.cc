@@ -140,7 +140,7 @@ void respond_to_balancer(Worker& server, RequestContext& context) {
     net::Response response;
     response.status = status;
     response.body = net::share(trouble.empty() ? "ok" : trouble + "\n");
-    // HAProxy closes no connections for the sake of such a server (hosts/lifecycle/haproxy.cc).
+    // HAProxy closes no connections for the sake of such a server (hosts/balancer/haproxy.cc).
     if (server.store_probe().is_waiting()) response.headers.set("coxswain-datastore", "waiting");
     if (!context.exchange->started()) context.exchange->respond(std::move(response));
 }

@@ -1,10 +1,10 @@
-#include "hosts/api_names.h"
+#include "hosts/keys/api_names.h"
 
 #include <gtest/gtest.h>
 
 #include <algorithm>
 
-#include "hosts/host_files.h"
+#include "hosts/keys/host_files.h"
 
 namespace hosts {
 namespace {

@@ -1,11 +1,11 @@
 #include <gtest/gtest.h>
 
 #include "base/file.h"
-#include "hosts/host_files.h"
-#include "hosts/lifecycle/backup/s3_bucket.h"
-#include "hosts/lifecycle/backup/snapshot_objects.h"
-#include "hosts/lifecycle/backup/staged_restore.h"
-#include "hosts/lifecycle/temporary_directory.h"
+#include "hosts/agent/staged_restore.h"
+#include "hosts/backup/s3_bucket.h"
+#include "hosts/backup/snapshot_objects.h"
+#include "hosts/keys/host_files.h"
+#include "hosts/system/temporary_directory.h"
 
 namespace tools {
 namespace {

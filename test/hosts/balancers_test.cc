@@ -1,10 +1,10 @@
-// What stands in front of masters: hosts/lifecycle/haproxy.h and wake_clients.h. test/chaos runs it
+// What stands in front of masters: hosts/balancer/haproxy.h and wake_clients.h. test/chaos runs it
 // all.
 
 #include <gmock/gmock.h>
 
-#include "hosts/lifecycle/haproxy.h"
-#include "hosts/lifecycle/wake_clients.h"
+#include "hosts/balancer/haproxy.h"
+#include "hosts/balancer/wake_clients.h"
 
 namespace tools {
 namespace {

@@ -1,4 +1,4 @@
-#include "hosts/lifecycle/daemon.h"
+#include "hosts/system/daemon.h"
 
 #include <gtest/gtest.h>
 

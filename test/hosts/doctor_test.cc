@@ -1,10 +1,10 @@
 // The faults that test/integration/doctor_test.py cannot inject on one machine.
 
-#include "hosts/lifecycle/doctor/doctor.h"
+#include "hosts/doctor/doctor.h"
 
 #include <gtest/gtest.h>
 
-#include "hosts/lifecycle/network_probes.h"
+#include "hosts/system/network_probes.h"
 
 namespace tools {
 namespace {

@@ -1,4 +1,4 @@
-#include "hosts/host_files.h"
+#include "hosts/keys/host_files.h"
 
 #include <gtest/gtest.h>
 

@@ -1,4 +1,4 @@
-#include "hosts/join.h"
+#include "hosts/keys/join.h"
 
 #include <gtest/gtest.h>
 

@@ -1,4 +1,4 @@
-#include "hosts/keyring.h"
+#include "hosts/keys/keyring.h"
 
 #include <gtest/gtest.h>
 

@@ -5,9 +5,9 @@
 
 #include <random>
 
-#include "hosts/lifecycle/engine/operation.h"
-#include "hosts/lifecycle/spec/plan.h"
-#include "hosts/lifecycle/spec/setting_classes.h"
+#include "hosts/engine/operation.h"
+#include "hosts/operations/plan.h"
+#include "hosts/settings/setting_classes.h"
 
 namespace tools {
 namespace {

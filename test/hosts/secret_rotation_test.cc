@@ -1,10 +1,10 @@
-#include "hosts/lifecycle/secret_rotation.h"
+#include "hosts/keys/secret_rotation.h"
 
 #include <gtest/gtest.h>
 
 #include "base/secretbox.h"
-#include "hosts/join.h"
-#include "hosts/keyring.h"
+#include "hosts/keys/join.h"
+#include "hosts/keys/keyring.h"
 #include "kvstore/proto/rpc.pb.h"
 
 namespace tools {

@@ -1,4 +1,4 @@
-#include "hosts/lifecycle/settings.h"
+#include "hosts/settings/settings.h"
 
 #include <gtest/gtest.h>
 

@@ -1,11 +1,11 @@
-#include "hosts/lifecycle/spec/spec.h"
+#include "hosts/settings/spec.h"
 
 #include <gtest/gtest.h>
 
 #include "base/file.h"
-#include "hosts/lifecycle/spec/trial.h"
-#include "hosts/lifecycle/systemd_unit.h"
-#include "hosts/lifecycle/temporary_directory.h"
+#include "hosts/node/systemd_unit.h"
+#include "hosts/settings/trial.h"
+#include "hosts/system/temporary_directory.h"
 
 namespace tools {
 namespace {

@@ -5,10 +5,10 @@
 #include <boost/json.hpp>
 
 #include "base/file.h"
-#include "hosts/lifecycle/temporary_directory.h"
-#include "hosts/lifecycle/worker/pod_tunnel.h"
-#include "hosts/lifecycle/worker/service.h"
-#include "hosts/serving_certificate.h"
+#include "hosts/keys/serving_certificate.h"
+#include "hosts/system/temporary_directory.h"
+#include "hosts/worker/pod_tunnel.h"
+#include "hosts/worker/service.h"
 
 namespace tools {
 namespace {

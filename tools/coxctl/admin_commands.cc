@@ -1,6 +1,6 @@
 // Commands on the store itself: status, hashes, compaction, leadership, alarms.
 
-#include "hosts/lifecycle/host_api.h"
+#include "hosts/node/host_api.h"
 #include "tools/coxctl/store_commands.h"
 
 #include <fmt/format.h>
@@ -11,8 +11,8 @@
 #include <set>
 #include <thread>
 
-#include "hosts/lifecycle/member_warning.h"
-#include "hosts/lifecycle/retry.h"
+#include "hosts/node/member_warning.h"
+#include "hosts/system/retry.h"
 #include "kvstore/errors.h"
 #include "kvstore/proto/rpc.pb.h"
 #include "tools/coxctl/store_client.h"

@@ -9,11 +9,11 @@
 
 #include "base/duration.h"
 #include "base/file.h"
-#include "hosts/lifecycle/haproxy.h"
-#include "hosts/lifecycle/haproxy_sync.h"
-#include "hosts/lifecycle/host_store.h"
-#include "hosts/lifecycle/shell.h"
-#include "hosts/lifecycle/wake_clients.h"
+#include "hosts/balancer/haproxy.h"
+#include "hosts/balancer/haproxy_sync.h"
+#include "hosts/node/host_store.h"
+#include "hosts/system/shell.h"
+#include "hosts/balancer/wake_clients.h"
 #include "tools/coxctl/host_commands.h"
 #include "tools/coxctl/store_client.h"
 

@@ -9,11 +9,11 @@
 #include <filesystem>
 #include <thread>
 
-#include "hosts/lifecycle/cluster.h"
-#include "hosts/lifecycle/local/owned.h"
-#include "hosts/lifecycle/local/temporary_cluster.h"
-#include "hosts/lifecycle/manifests.h"
-#include "hosts/lifecycle/shell.h"
+#include "hosts/local/cluster.h"
+#include "hosts/local/owned.h"
+#include "hosts/local/temporary_cluster.h"
+#include "hosts/local/manifests.h"
+#include "hosts/system/shell.h"
 #include "tools/coxctl/cluster_status.h"
 
 namespace tools {

@@ -6,8 +6,8 @@
 #include <cstdio>
 #include <map>
 
-#include "hosts/lifecycle/host_store.h"
-#include "hosts/lifecycle/shell.h"
+#include "hosts/node/host_store.h"
+#include "hosts/system/shell.h"
 #include "kvstore/proto/rpc.pb.h"
 
 namespace tools {

@@ -3,7 +3,7 @@
 
 #include <boost/json/object.hpp>
 
-#include "hosts/lifecycle/cluster.h"
+#include "hosts/local/cluster.h"
 
 namespace tools {
 

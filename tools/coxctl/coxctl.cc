@@ -7,8 +7,8 @@
 #include <cstdio>
 
 #include "base/log.h"
-#include "hosts/lifecycle/master_host.h"
-#include "hosts/lifecycle/systemd_unit.h"
+#include "hosts/node/master_host.h"
+#include "hosts/node/systemd_unit.h"
 #include "base/version.h"
 #include "tools/coxctl/bench/command.h"
 #include "tools/coxctl/chaos/command.h"

@@ -2,9 +2,9 @@
 
 #include <CLI/CLI.hpp>
 
-#include "hosts/lifecycle/cluster.h"
-#include "hosts/lifecycle/credentials.h"
-#include "hosts/lifecycle/revocation.h"
+#include "hosts/local/cluster.h"
+#include "hosts/operations/credentials.h"
+#include "hosts/operations/revocation.h"
 #include "tools/coxctl/host_commands.h"
 #include "tools/coxctl/store_client.h"
 

@@ -4,11 +4,11 @@
 #include <boost/json.hpp>
 
 #include "base/file.h"
-#include "hosts/lifecycle/cluster.h"
-#include "hosts/lifecycle/doctor/local_doctor.h"
-#include "hosts/lifecycle/doctor/output.h"
-#include "hosts/lifecycle/worker/service.h"
-#include "hosts/lifecycle/worker/worker_host.h"
+#include "hosts/doctor/output.h"
+#include "hosts/local/cluster.h"
+#include "hosts/local/local_doctor.h"
+#include "hosts/worker/service.h"
+#include "hosts/worker/worker_host.h"
 #include "tools/coxctl/host_commands.h"
 #include "tools/coxctl/store_client.h"
 

@@ -7,8 +7,8 @@
 #include <string>
 
 #include "base/result.h"
-#include "hosts/lifecycle/master_host.h"
-#include "hosts/lifecycle/progress.h"
+#include "hosts/node/master_host.h"
+#include "hosts/system/progress.h"
 
 namespace CLI {
 class App;

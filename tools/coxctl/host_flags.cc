@@ -2,8 +2,8 @@
 
 #include <CLI/CLI.hpp>
 
-#include "hosts/lifecycle/join_host.h"
-#include "hosts/lifecycle/separate_hosts.h"
+#include "hosts/operations/join_host.h"
+#include "hosts/operations/separate_hosts.h"
 #include "tools/coxctl/host_commands.h"
 #include "tools/coxctl/store_client.h"
 

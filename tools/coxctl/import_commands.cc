@@ -7,7 +7,7 @@
 #include <boost/json.hpp>
 #include <chrono>
 
-#include "hosts/presence.h"
+#include "hosts/coordination/presence.h"
 #include "kvstore/admin/import.h"
 #include "tools/coxctl/store_client.h"
 #include "tools/coxctl/store_commands.h"

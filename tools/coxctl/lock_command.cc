@@ -11,7 +11,7 @@
 #include <csignal>
 
 #include "base/blocking.h"
-#include "hosts/lifecycle/local/owned.h"
+#include "hosts/local/owned.h"
 #include "kvstore/mvcc/schema.h"
 #include "tools/coxctl/responses.h"
 #include "tools/coxctl/store_client.h"

@@ -2,7 +2,7 @@
 
 #include <CLI/CLI.hpp>
 
-#include "hosts/lifecycle/migration/migrate.h"
+#include "hosts/migration/migrate.h"
 #include "tools/coxctl/host_commands.h"
 #include "tools/coxctl/store_client.h"
 

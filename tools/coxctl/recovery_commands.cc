@@ -6,11 +6,11 @@
 #include <filesystem>
 #include <set>
 
-#include "hosts/lifecycle/backup/remote_snapshots.h"
-#include "hosts/lifecycle/backup/restore_in_place.h"
-#include "hosts/lifecycle/backup/snapshot_objects.h"
-#include "hosts/lifecycle/doctor/doctor.h"
-#include "hosts/lifecycle/recovery.h"
+#include "hosts/operations/remote_snapshots.h"
+#include "hosts/operations/restore_in_place.h"
+#include "hosts/backup/snapshot_objects.h"
+#include "hosts/doctor/doctor.h"
+#include "hosts/operations/recovery.h"
 #include "tools/coxctl/host_commands.h"
 #include "tools/coxctl/store_client.h"
 

@@ -4,7 +4,7 @@
 
 #include <CLI/CLI.hpp>
 
-#include "hosts/lifecycle/separate_hosts.h"
+#include "hosts/operations/separate_hosts.h"
 #include "tools/coxctl/host_commands.h"
 
 namespace tools {

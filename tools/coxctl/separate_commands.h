@@ -1,5 +1,5 @@
 #pragma once
-// The command line of hosts/lifecycle/separate_hosts.h. Main thread.
+// The command line of hosts/operations/separate_hosts.h. Main thread.
 
 namespace CLI {
 class App;

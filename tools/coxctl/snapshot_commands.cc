@@ -5,7 +5,7 @@
 #include <CLI/CLI.hpp>
 #include <boost/json.hpp>
 
-#include "hosts/lifecycle/backup/remote_snapshots.h"
+#include "hosts/operations/remote_snapshots.h"
 #include "kvstore/admin/member_id.h"
 #include "kvstore/admin/snapshots.h"
 #include "kvstore/backup/snapshot_file.h"

@@ -5,8 +5,8 @@
 #include <CLI/CLI.hpp>
 #include <boost/json.hpp>
 
-#include "hosts/lifecycle/join_host.h"
-#include "hosts/lifecycle/standby.h"
+#include "hosts/operations/join_host.h"
+#include "hosts/operations/standby.h"
 #include "tools/coxctl/host_commands.h"
 #include "tools/coxctl/store_client.h"
 

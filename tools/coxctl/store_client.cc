@@ -9,9 +9,9 @@
 #include "base/blocking.h"
 #include "base/duration.h"
 #include "base/log.h"
-#include "hosts/lifecycle/cluster.h"
-#include "hosts/lifecycle/master_host.h"
-#include "hosts/lifecycle/network_probes.h"
+#include "hosts/local/cluster.h"
+#include "hosts/node/master_host.h"
+#include "hosts/system/network_probes.h"
 #include "kvstore/proto/rpc.pb.h"
 
 namespace tools {

@@ -4,10 +4,10 @@
 
 #include <CLI/CLI.hpp>
 
-#include "hosts/lifecycle/master_host.h"
+#include "hosts/node/master_host.h"
 #include "tools/coxctl/store_client.h"
 #include "tools/coxctl/store_commands.h"
-#include "top/top.h"
+#include "tools/coxctl/top/top.h"
 
 namespace tools {
 

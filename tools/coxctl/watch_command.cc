@@ -9,7 +9,7 @@
 #include <list>
 
 #include "base/blocking.h"
-#include "hosts/lifecycle/local/owned.h"
+#include "hosts/local/owned.h"
 #include "tools/coxctl/command_line.h"
 #include "tools/coxctl/key_range.h"
 #include "tools/coxctl/responses.h"

@@ -6,7 +6,7 @@
 #include <string>
 
 #include "client/client.h"
-#include "hosts/lifecycle/role_channel.h"
+#include "hosts/supervisor/role_channel.h"
 #include "kvstore/remote_client.h"
 #include "tools/coxswain/config.h"
 #include "tools/coxswain/store_role.h"

@@ -5,7 +5,7 @@
 #include <filesystem>
 
 #include "base/file.h"
-#include "hosts/lifecycle/own_address.h"
+#include "hosts/system/own_address.h"
 #include "net/pki.h"
 
 namespace tools {

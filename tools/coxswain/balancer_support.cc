@@ -2,8 +2,8 @@
 
 #include "api/ip.h"
 #include "base/clock.h"
-#include "hosts/lifecycle/haproxy_sync.h"
-#include "hosts/lifecycle/host_store.h"
+#include "hosts/balancer/haproxy_sync.h"
+#include "hosts/node/host_store.h"
 #include "kvstore/admin/known_peers.h"
 
 namespace tools {

@@ -9,7 +9,7 @@ namespace tools {
 // Applies the --proxy-protocol flags to the API's listener. InvalidArgument names the flag.
 base::Status configure_proxy_protocol(const Config& config, net::ServerOptions* http);
 
-// Serves kBackendsPath (hosts/lifecycle/haproxy_sync.h), on the loop of `store`. The pointers
+// Serves kBackendsPath (hosts/balancer/haproxy_sync.h), on the loop of `store`. The pointers
 // outlive the call.
 base::Awaitable<void> serve_backends(const Config* config, StoreRole* member,
                                      kvstore::Client* store,

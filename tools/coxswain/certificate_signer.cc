@@ -1,8 +1,8 @@
 #include "tools/coxswain/certificate_signer.h"
 
 #include "base/file.h"
-#include "hosts/host_files.h"
-#include "hosts/keyring.h"
+#include "hosts/keys/host_files.h"
+#include "hosts/keys/keyring.h"
 #include "net/pki.h"
 
 namespace tools {

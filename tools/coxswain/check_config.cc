@@ -6,7 +6,7 @@
 #include "apiserver/encryption/transformer.h"
 #include "base/blocking.h"
 #include "base/log.h"
-#include "hosts/lifecycle/config_check.h"
+#include "hosts/node/config_check.h"
 #include "kvstore/admin/import.h"
 #include "kvstore/remote_client.h"
 #include "tools/coxswain/control_role.h"

@@ -5,8 +5,8 @@
 #include <filesystem>
 
 #include "base/log.h"
-#include "hosts/lifecycle/own_address.h"
-#include "hosts/lifecycle/worker/cluster_profile.h"
+#include "hosts/system/own_address.h"
+#include "hosts/objects/cluster_profile.h"
 #include "net/http.h"
 #include "tools/coxswain/auto_tls.h"
 

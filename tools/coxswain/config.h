@@ -8,8 +8,8 @@
 #include <vector>
 
 #include "base/metric_filter.h"
-#include "hosts/host_files.h"
-#include "hosts/lifecycle/role_serving.h"
+#include "hosts/keys/host_files.h"
+#include "hosts/settings/role_serving.h"
 #include "hosts/upstream_flags/arguments.h"
 #include "net/http.h"
 #include "tools/coxswain/api_config.h"
@@ -34,7 +34,7 @@ struct Config {
     // Of the controllers' and the scheduler's ports. Empty: as above.
     std::string component_tls_min_version;
     std::vector<std::string> component_cipher_suites;
-    // What `coxctl init` and `join` made on this host (hosts/host_files.h); "": nothing.
+    // What `coxctl init` and `join` made on this host (hosts/keys/host_files.h); "": nothing.
     std::string host_dir;
     std::string certificate_lifetime = hosts::kDefaultCertificateLifetime;
     std::string authority_lifetime = hosts::kDefaultAuthorityLifetime;

@@ -8,8 +8,8 @@
 #include <map>
 
 #include "base/file.h"
-#include "hosts/lifecycle/settings.h"
-#include "hosts/lifecycle/spec/spec.h"
+#include "hosts/settings/settings.h"
+#include "hosts/settings/spec.h"
 #include "tools/coxswain/config.h"
 
 namespace tools {

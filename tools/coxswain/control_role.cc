@@ -16,7 +16,7 @@
 #include "controllers/manager.h"
 #include "hollow/hollow_cluster.h"
 #include "hollow/wire/wire_nodes.h"
-#include "hosts/presence.h"
+#include "hosts/coordination/presence.h"
 #include "net/pki.h"
 #include "scheduler/resource_metrics.h"
 #include "scheduler/scheduler.h"

@@ -5,7 +5,7 @@
 #include <CLI/CLI.hpp>
 
 #include "base/log.h"
-#include "hosts/lifecycle/own_address.h"
+#include "hosts/system/own_address.h"
 #include "net/http.h"
 
 namespace tools {

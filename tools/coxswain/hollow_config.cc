@@ -3,7 +3,7 @@
 #include <charconv>
 
 #include "api/selector.h"
-#include "hosts/lifecycle/own_address.h"
+#include "hosts/system/own_address.h"
 #include "tools/coxswain/flag.h"
 #include "tools/coxswain/flag_values.h"
 

@@ -6,12 +6,12 @@
 #include "base/blocking.h"
 #include "base/file.h"
 #include "base/log.h"
-#include "hosts/fence.h"
-#include "hosts/join.h"
-#include "hosts/keeper.h"
-#include "hosts/lifecycle/own_address.h"
-#include "hosts/lifecycle/self_restart.h"
-#include "hosts/lifecycle/worker/pod_tunnel.h"
+#include "hosts/coordination/fence.h"
+#include "hosts/keys/join.h"
+#include "hosts/keys/keeper.h"
+#include "hosts/system/own_address.h"
+#include "hosts/node/self_restart.h"
+#include "hosts/worker/pod_tunnel.h"
 #include "tools/coxswain/api_role.h"
 
 namespace tools {

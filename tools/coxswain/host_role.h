@@ -1,5 +1,5 @@
 #pragma once
-// HostRole: keeps the certificates and keys in --host-dir up to date (hosts/keeper.h), as an object
+// HostRole: keeps the certificates and keys in --host-dir up to date (hosts/keys/keeper.h), as an object
 // that a process starts and stops; it has a loop of its own. Used from the main thread.
 
 #include <memory>

@@ -5,7 +5,7 @@
 #include "apiserver/local_client.h"
 #include "base/bytes.h"
 #include "base/random.h"
-#include "hosts/presence.h"
+#include "hosts/coordination/presence.h"
 
 namespace tools {
 namespace {

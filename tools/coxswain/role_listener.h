@@ -8,7 +8,7 @@
 #include <string>
 
 #include "apiserver/worker.h"
-#include "hosts/lifecycle/role_channel.h"
+#include "hosts/supervisor/role_channel.h"
 
 namespace tools {
 

@@ -3,8 +3,8 @@
 #include <fmt/format.h>
 
 #include "base/schedule.h"
-#include "hosts/api_names.h"
-#include "hosts/lifecycle/haproxy.h"
+#include "hosts/keys/api_names.h"
+#include "hosts/balancer/haproxy.h"
 #include "net/http.h"
 #include "tools/coxswain/flag.h"
 #include "tools/coxswain/flag_values.h"

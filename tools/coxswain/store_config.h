@@ -9,7 +9,7 @@
 #include <vector>
 
 #include "base/result.h"
-#include "hosts/lifecycle/backup/s3_bucket.h"
+#include "hosts/backup/s3_bucket.h"
 #include "kvstore/settings.h"
 #include "net/tls_files.h"
 

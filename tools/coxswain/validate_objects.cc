@@ -7,7 +7,7 @@
 #include "api/util.h"
 #include "base/blocking.h"
 #include "client/http_client.h"
-#include "hosts/lifecycle/master_host.h"
+#include "hosts/node/master_host.h"
 #include "hosts/upstream_flags/translate.h"
 #include "kinds/kind.h"
 #include "schema/conversion/conversion.h"

@@ -10,8 +10,8 @@
 #include <span>
 
 #include "base/duration.h"
-#include "hosts/lifecycle/local/temporary_cluster.h"
-#include "hosts/lifecycle/progress.h"
+#include "hosts/local/temporary_cluster.h"
+#include "hosts/system/progress.h"
 #include "kvstore/proto/rpc.pb.h"
 #include "tools/coxctl/bench/report.h"
 #include "tools/coxctl/store_client.h"

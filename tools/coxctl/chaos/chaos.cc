@@ -5,8 +5,8 @@
 
 #include "base/file.h"
 #include "base/random.h"
-#include "hosts/lifecycle/local/temporary_cluster.h"
-#include "hosts/lifecycle/retry.h"
+#include "hosts/local/temporary_cluster.h"
+#include "hosts/system/retry.h"
 #include "tools/coxctl/chaos/deployment.h"
 #include "tools/coxctl/chaos/workload.h"
 

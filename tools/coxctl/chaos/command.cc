@@ -6,7 +6,7 @@
 
 #include "base/duration.h"
 #include "base/random.h"
-#include "hosts/lifecycle/progress.h"
+#include "hosts/system/progress.h"
 #include "tools/coxctl/chaos/chaos.h"
 
 namespace tools {

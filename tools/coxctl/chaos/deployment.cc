@@ -2,8 +2,8 @@
 
 #include <boost/json.hpp>
 
-#include "hosts/lifecycle/http_call.h"
-#include "hosts/lifecycle/retry.h"
+#include "hosts/system/http_call.h"
+#include "hosts/system/retry.h"
 
 namespace tools::chaos {
 namespace {

@@ -2,7 +2,7 @@
 // The Deployment that the controllers and the scheduler roll out during a chaos test. It is web, in
 // the namespace default. Blocking.
 
-#include "hosts/lifecycle/cluster.h"
+#include "hosts/local/cluster.h"
 
 namespace tools::chaos {
 

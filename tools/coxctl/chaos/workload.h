@@ -4,7 +4,7 @@
 
 #include <future>
 
-#include "hosts/lifecycle/cluster.h"
+#include "hosts/local/cluster.h"
 #include "tools/coxctl/chaos/counters.h"
 
 namespace tools::chaos {

@@ -1,0 +1,7 @@
+# HAProxy, keepalived and the VIP.
+sources += files(
+  'haproxy.cc',
+  'haproxy_sync.cc',
+  'vip.cc',
+  'wake_clients.cc',
+)

@@ -1,0 +1,319 @@
+#include "hosts/balancer/vip.h"
+
+#include <absl/cleanup/cleanup.h>
+#include <arpa/inet.h>
+#include <ifaddrs.h>
+#include <sys/stat.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include <csignal>
+#include <filesystem>
+#include <thread>
+
+#include "base/bytes.h"
+#include "base/file.h"
+#include "base/sha256.h"
+#include "hosts/balancer/haproxy.h"
+#include "hosts/keys/api_names.h"
+#include "hosts/node/config_check.h"
+#include "hosts/node/host_store.h"
+#include "hosts/system/http_call.h"
+#include "hosts/system/network_probes.h"
+#include "hosts/system/own_address.h"
+#include "hosts/system/progress.h"
+#include "hosts/system/shell.h"
+
+namespace tools {
+
+namespace fs = std::filesystem;
+
+namespace {
+
+volatile std::sig_atomic_t g_vip_stops = 0;
+
+// HAProxy's health endpoint returns the digest of the configuration that it runs.
+constexpr const char* kDigestUrl = "http://127.0.0.1:6444/digest";
+constexpr const char* kDigestCondition = " if { path /digest }\n";
+constexpr const char* kHeartbeat = "/run/coxswain-vip.heartbeat";
+
+// 4 or 16 bytes, or none.
+std::string ip_bytes(const sockaddr* address) {
+    if (address != nullptr && address->sa_family == AF_INET)
+        return {reinterpret_cast<const char*>(address) + offsetof(sockaddr_in, sin_addr), 4};
+    if (address != nullptr && address->sa_family == AF_INET6)
+        return {reinterpret_cast<const char*>(address) + offsetof(sockaddr_in6, sin6_addr), 16};
+    return "";
+}
+
+// The interface in whose subnet `vip` lies.
+base::Result<std::string> interface_for(const std::string& vip) {
+    ifaddrs* list = nullptr;
+    if (::getifaddrs(&list) != 0) return base::errno_error(errno, "getifaddrs");
+    const absl::Cleanup free_list = [list] { ::freeifaddrs(list); };
+    for (const ifaddrs* one = list; one != nullptr; one = one->ifa_next) {
+        const std::string own = ip_bytes(one->ifa_addr), mask = ip_bytes(one->ifa_netmask);
+        bool matches = own != vip && own.size() == vip.size() && mask.size() == vip.size();
+        bool is_network = true, is_broadcast = true;
+        for (std::size_t i = 0; matches && i < vip.size(); ++i) {
+            matches = ((own[i] ^ vip[i]) & mask[i]) == 0;
+            is_network = is_network && std::uint8_t(vip[i] & ~mask[i]) == 0;
+            is_broadcast = is_broadcast && std::uint8_t(vip[i] | mask[i]) == 0xff;
+        }
+        if (matches && !is_network && !is_broadcast)
+            return std::string(one->ifa_name, std::strcspn(one->ifa_name, ":"));
+    }
+    return base::invalid_argument(kVipOffLink);
+}
+
+base::Result<std::string> system_program(const std::string& name) {
+    for (const char* directory : {"/usr/local/sbin/", "/usr/local/bin/", "/usr/sbin/", "/usr/bin/"})
+        if (::access((directory + name).c_str(), X_OK) == 0) return directory + name;
+    return base::not_found("install " + name + " on this host");
+}
+
+struct VipSetup {
+    KeepalivedOptions vrrp;
+    std::string haproxy;  // the programs' paths
+    std::string keepalived;
+};
+
+base::Result<std::string> vip_bytes(const std::string& vip) {
+    const bool is_v6 = vip.find(':') != vip.npos;
+    std::string bytes(is_v6 ? 16 : 4, '\0');
+    if (vip.find('\0') != vip.npos ||
+        ::inet_pton(is_v6 ? AF_INET6 : AF_INET, vip.c_str(), bytes.data()) != 1)
+        return base::invalid_argument("expected an IP address without a prefix length");
+    return bytes;
+}
+
+base::Result<VipSetup> vip_setup(const Spec& settings) {
+    const std::string vip = setting_of(settings, "vip");
+    TRY(const std::string bytes, vip_bytes(vip));
+    TRY(const auto api, net::Endpoint::parse(setting_of(settings, "listen-api")));
+    if (is_everywhere(api.host) || hosts::canonical_ip(api.host) == hosts::canonical_ip(vip))
+        return base::invalid_argument(
+            "the API server must listen on one other IP address (--address, listen-api)");
+    VipSetup out;
+    out.vrrp.address = fmt::format("{}/{}", vip, 8 * bytes.size());
+    TRY(out.vrrp.interface, interface_for(bytes));
+    out.vrrp.router_id =
+        int(std::strtol(setting_of(settings, "vip-router-id").c_str(), nullptr, 0));
+    if (out.vrrp.router_id == 0) out.vrrp.router_id = std::max<int>(1, std::uint8_t(bytes.back()));
+    out.vrrp.on_arrival =
+        shell_word(fs::path(server_program()).replace_filename("coxctl").string()) +
+        " wake-clients";
+    out.vrrp.heartbeat = kHeartbeat;
+    TRY(out.haproxy, system_program("haproxy"));
+    TRY(out.keepalived, system_program("keepalived"));
+    return out;
+}
+
+// HAProxy or keepalived, with its files in one directory.
+class BalancerProcess {
+  public:
+    BalancerProcess(const std::string& parent, const std::string& name, int reload_signal)
+        : name_(name), directory_(parent + "/" + name), reload_signal_(reload_signal) {}
+
+    std::string path(const char* file) const { return directory_ + "/" + file; }
+
+    // Starts or reloads it as necessary. An error if it was not running.
+    base::Status keep_running(std::vector<std::string> command, const std::string& config) const {
+        TRY_VOID(base::make_directories(directory_, 0700));
+        const int pid = daemon().pid();
+        if (base::read_file(path("config")).value_or("") != config) {
+            say("updating {}", path("config"));
+            TRY_VOID(base::write_file_atomic(path("config"), config, 0600));
+            reload();
+        }
+        constexpr std::uintmax_t kMaxLogBytes = 10 << 20;
+        if (std::error_code ec; fs::file_size(daemon().log(), ec) > kMaxLogBytes)
+            fs::resize_file(daemon().log(), 0, ec);
+        if (pid != 0) return {};
+        ::chmod(path("config").c_str(), 0600);  // keepalived rejects an executable one
+        command.insert(command.end(), {"-f", path("config")});
+        TRY_VOID(daemon().start(std::move(command)));
+        return base::unavailable(name_ + " is not running yet; see " + daemon().log());
+    }
+
+    void reload() const {
+        if (const int pid = daemon().pid(); pid != 0) ::kill(pid, reload_signal_);
+    }
+    // With its workers. keep_running() then starts it again.
+    void kill() const {
+        if (const int pid = daemon().pid(); pid != 0) ::kill(-pid, SIGKILL);
+    }
+    base::Error hang_error() const {
+        return base::unavailable(name_ + " does not respond; see " + daemon().log());
+    }
+    base::Result<bool> stop() const { return daemon().stop(SIGTERM); }
+
+  private:
+    Daemon daemon() const { return {name_, directory_}; }
+
+    std::string name_;
+    std::string directory_;
+    int reload_signal_;
+};
+
+base::Result<std::string> vip_haproxy_config(const MasterHost& host, const Spec& settings) {
+    const std::string vip = setting_of(settings, "vip"),
+                      patience = setting_of(settings, "vip-patience");
+    TRY(const auto api, net::Endpoint::parse(host.api_url()));
+    HaproxyOptions options{.bind = net::Endpoint{vip, api.port}.to_string(),
+                           .user = default_haproxy_user(),
+                           .source = hosts::canonical_ip(api.host)};
+    if (!patience.empty()) {
+        TRY(options.patience, parse_patience("vip-patience", patience));
+    }
+    TRY_VOID(add_backends(host, base::Millis(500), &options));
+    if (std::ranges::count(options.masters, host.name(), &NamedHost::name) == 0)
+        return base::unavailable("this node is not a voting member");
+    for (const auto& [name, address] : options.masters)
+        options.balancers.push_back({name, address.substr(0, address.rfind(':'))});
+    std::string text = haproxy_config(options);
+    return text.insert(text.rfind("    http-request return status 503"),
+                       "    http-request return content-type text/plain string " +
+                           base::hex_encode(base::sha256(text)) + kDigestCondition);
+}
+
+// HAProxy and keepalived keep running, so the VIP stays where it is.
+void execute_upgraded_program(const std::string& directory, const std::string& files) {
+    const fs::path program = fs::path(server_program()).replace_filename("coxctl");
+    std::error_code ec;
+    if (!fs::read_symlink("/proc/self/exe", ec).string().ends_with(" (deleted)")) return;
+    ::execl(program.c_str(), program.c_str(), "vip", "--dir", directory.c_str(), "--files",
+            files.c_str(), nullptr);
+}
+
+class VipService {
+  public:
+    explicit VipService(const std::string& directory)
+        : haproxy_(directory, "haproxy", SIGUSR2), keepalived_(directory, "keepalived", SIGHUP) {}
+
+    base::Status update(const std::string& host_directory) {
+        TRY(const MasterHost host, MasterHost::open(host_directory));
+        TRY(const Spec settings, host.settings());
+        if (setting_of(settings, "vip").empty()) return stop();
+        TRY(const VipSetup setup, vip_setup(settings));
+        auto config = vip_haproxy_config(host, settings);
+        if (auto last = base::read_file(haproxy_.path("config")); last && !config)
+            config = std::move(last);
+        if (!config) return config.error();
+        TRY_VOID(haproxy_.keep_running({setup.haproxy, "-W", "-db", "-L", host.name()}, *config));
+        TRY_VOID(keepalived_.keep_running(
+            {setup.keepalived, "--dont-fork", "--log-console", "--no-syslog", "--vrrp", "--pid",
+             "/run/coxswain-keepalived.pid", "--vrrp_pid", "/run/coxswain-vrrp.pid"},
+            keepalived_config(setup.vrrp)));
+        TRY_VOID(end_hung_process());
+        return confirm_loaded(*config);
+    }
+
+    // keepalived first, so that the VIP moves while HAProxy still serves.
+    base::Status stop() const {
+        TRY_VOID(keepalived_.stop());
+        TRY_VOID(haproxy_.stop());
+        return {};
+    }
+
+  private:
+    // keepalived checks HAProxy every second, so a heartbeat proves that both work. Counting calls
+    // instead of time keeps a paused host from looking like a hang.
+    base::Status end_hung_process() {
+        constexpr int kReportAfter = 5, kKillAfter = 15;
+        silent_calls_ = ::unlink(kHeartbeat) == 0 ? 0 : silent_calls_ + 1;
+        if (silent_calls_ < kReportAfter) return {};
+        const BalancerProcess& hung =
+            http_call(kDigestUrl, std::nullopt, base::Millis(500)) ? keepalived_ : haproxy_;
+        if (silent_calls_ % kKillAfter == 0) hung.kill();
+        return hung.hang_error();
+    }
+
+    // HAProxy loses a signal that arrives while it starts or reloads.
+    base::Status confirm_loaded(const std::string& config) {
+        if (config == loaded_ || config.find(kDigestCondition) == config.npos) return {};
+        const auto digest = http_call(kDigestUrl, std::nullopt, base::Millis(500));
+        if (digest &&
+            config.find(" " + std::string(digest->text()) + kDigestCondition) != config.npos) {
+            loaded_ = config;
+            misses_ = 0;
+            return {};
+        }
+        loaded_.clear();
+        constexpr int kPatience = 5;  // calls
+        if (++misses_ < kPatience) return {};
+        if (misses_ % kPatience == 0) haproxy_.reload();
+        return base::unavailable("HAProxy has not loaded " + haproxy_.path("config"));
+    }
+
+    std::string loaded_;
+    int misses_ = 0;
+    int silent_calls_ = 0;
+    BalancerProcess haproxy_;
+    BalancerProcess keepalived_;
+};
+
+}  // namespace
+
+base::Status check_vip(const Spec& settings) {
+    const std::string vip = setting_of(settings, "vip");
+    if (vip.empty() || settings.contains("standby")) return {};
+    const auto setup = vip_setup(settings);
+    return setup ? base::Status() : setup.error().with_context("--vip " + vip);
+}
+
+base::Status check_vip_is_free(const std::string& vip) {
+    TRY(const std::string bytes, vip_bytes(vip));
+    TRY(const std::string interface, interface_for(bytes));
+    const auto is_claimed = is_claimed_on_link(interface, bytes);
+    if (!is_claimed) return is_claimed.error().with_context("--vip " + vip);
+    if (!*is_claimed) return {};
+    return base::invalid_argument("--vip " + vip + ": another host already uses it");
+}
+
+std::string vip_directory(const MasterHost& host) {
+    return host.state() + "/vip";
+}
+
+base::Status serve_vip(const std::string& directory, std::string files) {
+    TRY(const MasterHost host, MasterHost::open(directory));
+    TRY_VOID(host.check_not_standby());
+    if (files.empty()) files = vip_directory(host);
+    const std::string status = files + "/status";
+    TRY_VOID(base::make_directories(files, 0700));
+    TRY(const auto only_one, base::PlaceInUse::claim(files));
+    for (const int signal : {SIGTERM, SIGINT})
+        (void)std::signal(signal, [](int) { g_vip_stops = 1; });
+    VipService service(files);
+    std::error_code ignored;
+    while (g_vip_stops == 0) {
+        while (::waitpid(-1, nullptr, WNOHANG) > 0) {
+        }
+        execute_upgraded_program(directory, files);
+        const base::Status done = service.update(directory);
+        const std::string problem = done ? "" : done.error().message;
+        if (const auto last = base::read_file(status); !last || *last != problem) {
+            say("{}", done ? "HAProxy and keepalived are up to date" : problem);
+            (void)base::write_file_atomic(status, problem, 0600);
+        }
+        fs::last_write_time(status, fs::file_time_type::clock::now(), ignored);
+        ::sleep(1);  // a signal ends it
+    }
+    fs::remove(status, ignored);
+    return service.stop();
+}
+
+base::Status release_vip(const MasterHost& host) {
+    return VipService(vip_directory(host)).stop();
+}
+
+std::string vip_problem(const MasterHost& host) {
+    const std::string status = vip_directory(host) + "/status";
+    std::error_code ec;
+    const auto updated = fs::last_write_time(status, ec);
+    if (ec || updated < fs::file_time_type::clock::now() - std::chrono::seconds(10))
+        return kVipStopped;
+    return base::read_file(status).value_or("cannot read " + status);
+}
+
+}  // namespace tools

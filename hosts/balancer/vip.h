@@ -1,0 +1,37 @@
+#pragma once
+// The virtual IP address (VIP) of the API on the control-plane nodes themselves. On each node, the
+// service `coxctl vip` runs HAProxy and keepalived, and keeps their configuration in step with the
+// membership. It is separate from the server, so that the server needs no network privileges, and
+// its restart does not move the VIP. Blocking.
+
+#include <string>
+
+#include "hosts/node/master_host.h"
+
+namespace tools {
+
+inline constexpr const char* kVipOffLink =
+    "it must be an unused address in one of this host's subnets";
+inline constexpr const char* kVipStopped = "coxctl vip is not running";
+
+// Whether this host could serve the VIP of the config.yaml `settings`, if that sets one: it is in
+// the VIP's subnet, and has the two programs. Any thread.
+base::Status check_vip(const Spec& settings);
+
+// InvalidArgument if a host responds at that address. Needs root.
+base::Status check_vip_is_free(const std::string& vip);
+
+// Runs until SIGTERM or SIGINT, and then releases the VIP. It follows changes of config.yaml. While
+// this node's member is down, HAProxy keeps the last known backends. Main thread.
+// The server can write config.yaml, so a service manager pins vip_directory() with `files`.
+base::Status serve_vip(const std::string& directory, std::string files);
+
+// Stops the HAProxy and keepalived that a killed service has left behind.
+base::Status release_vip(const MasterHost& host);
+
+// For the service's files and logs.
+std::string vip_directory(const MasterHost& host);
+// Why the service does not work on this node, or "". Any thread.
+std::string vip_problem(const MasterHost& host);
+
+}  // namespace tools

@@ -1,0 +1,68 @@
+#pragma once
+// What the parts of diagnose() share. Pure.
+
+#include <fmt/format.h>
+
+#include "hosts/doctor/doctor.h"
+
+namespace tools {
+
+struct Checks {
+    static constexpr bool kError = true, kWarning = false;
+
+    const Facts& facts;
+    Diagnosis& out;
+
+    void add(bool is_error, const char* check, std::string subject, const std::string& problem,
+             std::string cure) const {
+        out.findings.push_back(
+            {is_error, check, std::move(subject), problem + ".", std::move(cure)});
+    }
+
+    // `line` is a worker's own report: the problem, and perhaps its cure in further sentences.
+    void add_worker_problem(const std::vector<std::string>& nodes, const std::string& line) const {
+        const std::size_t end = line.find(". ");
+        add(kWarning, "worker", nodes.front(),
+            fmt::format("On {}{}: {}", nodes.front(),
+                        nodes.size() > 1 ? fmt::format(" and {} more", nodes.size() - 1) : "",
+                        line.substr(0, end)),
+            end == line.npos ? "Run journalctl -u coxswain-worker there." : line.substr(end + 2));
+    }
+
+    // Whether the fact is known, with a finding if it was sought in vain.
+    template <class T>
+    bool has(const Fact<T>& fact, const std::string& what) const {
+        if (fact.failed())
+            add(kWarning, "unchecked", what, "Cannot check " + what + ": " + fact.error(),
+                fact.failed(base::Code::kDeadlineExceeded)
+                    ? "Run coxctl doctor --timeout 60s."
+                    : "Remove that cause, and run coxctl doctor again.");
+        return bool(fact);
+    }
+
+    // The same for a scan of all data. It is no fault that this takes long.
+    template <class T>
+    bool has_scan(const Fact<T>& fact, const std::string& what) const {
+        if (!fact.failed(base::Code::kDeadlineExceeded)) return has(fact, what);
+        out.unfinished.push_back(what);
+        return false;
+    }
+
+    static std::string groups_text(const Groups& groups) {
+        std::vector<std::string> parts;
+        for (const auto& [value, names] : groups)
+            parts.push_back(fmt::format("{} on {}", value, fmt::join(names, ", ")));
+        return fmt::format("{}", fmt::join(parts, "; "));
+    }
+
+    static std::string read_log(const std::string& name, std::string_view word) {
+        return fmt::format("Run journalctl -u coxswain -g {} on {}.", word, name);
+    }
+};
+
+// Disks, clocks, certificates, settings, backups and the VIP's service.
+void diagnose_hosts(const Checks& checks);
+// What clients see. It takes the earlier findings into account.
+void diagnose_api(const Checks& checks);
+
+}  // namespace tools

@@ -1,0 +1,360 @@
+// diagnose(), and its checks of the members, the network between them, and the datastore.
+
+#include <algorithm>
+#include <set>
+
+#include "hosts/doctor/checks.h"
+#include "hosts/node/member_warning.h"
+#include "hosts/system/network_probes.h"
+
+namespace tools {
+
+namespace {
+
+constexpr double kMaxLagEntries = 10'000;
+constexpr const char* kLossCure =
+    "Repair the network; ping and ip -s link show where it loses packets.";
+constexpr const char* kRouteCure =
+    "Check the routes in both directions with ip route get, and the firewalls.";
+
+// Empty if that address was not probed.
+std::string port_state(const Fact<TextByName>& probes, const std::string& address) {
+    return probes && probes->contains(address) ? probes->at(address) : "";
+}
+
+bool is_blocked(const MemberFacts& from, const std::string& address) {
+    const std::string state = port_state(from.links, address);
+    return !state.empty() && !is_reachable(state);
+}
+
+bool is_cut_off(const MemberFacts& from, const MemberFacts& to) {
+    return is_blocked(from, to.peer) && is_blocked(from, to.client) &&
+           !is_reachable(port_state(from.links, to.api));
+}
+
+bool is_running(const MemberFacts& m) {
+    return m.metrics || (m.ports && std::ranges::any_of(*m.ports, [](auto& port) {
+                             return is_reachable(port.second);
+                         }));
+}
+
+bool runs_with_data(const MemberFacts& m) {
+    return m.metrics ? member_repair(*m.metrics).empty() : is_running(m);
+}
+
+bool awaits_restore_of(const MemberFacts& m, const MemberFacts& other) {
+    return m.report && other.report && !m.report->restore.staged.empty() &&
+           m.report->restore.staged == other.report->restore.committed;
+}
+
+// Its host is up.
+bool is_stopped(const MemberFacts& m) {
+    return !is_running(m) && port_state(m.ports, m.client) == kPortClosed;
+}
+
+struct MemberChecks : Checks {
+    const bool has_quorum =
+        std::ranges::any_of(facts.members, [](auto& m) { return bool(m.quorum); });
+    std::set<std::string> alarms;
+    std::set<std::string> lossy;  // such as "from a to b"
+
+    void run() {
+        if (facts.is_removed)
+            add(kError, "removed", "", "This node was removed from the cluster",
+                "Run coxctl leave --force here. It can then join again.");
+        check_loss();
+        for (const MemberFacts& m : facts.members)
+            if (!is_stopped(m)) m.metrics ? check_links_to(m) : check_silent(m);
+        for (const MemberFacts& m : facts.members) {
+            if (!m.metrics) continue;
+            check_serves(m);
+            if (has(m.status, "the datastore of " + m.name)) check_datastore(m.name, *m.status);
+        }
+        check_agreement();
+        diagnose_hosts(*this);
+        // Last, because coxctl start waits for a quorum, which the other faults may prevent.
+        check_quorum();
+        for (const MemberFacts& m : facts.members)
+            if (is_stopped(m)) check_silent(m);
+    }
+
+    void check_loss() {
+        const auto look = [&](const std::string& from, const Fact<TextByName>& probes) {
+            for (const MemberFacts& to : facts.members)
+                // Not HAProxy's peer port, whose short accept queue drops connections.
+                for (const auto& address : {to.peer, to.client, to.api, to.proxy})
+                    if (port_state(probes, address) == kPortLossy)
+                        lossy.insert(fmt::format("from {} to {}", from, to.name));
+        };
+        for (const MemberFacts& m : facts.members) {
+            look(m.name, m.links);
+            look("this host", m.ports);
+        }
+        if (!lossy.empty())
+            add(kWarning, "loss", "",
+                fmt::format("The network loses packets {}", fmt::join(lossy, ", ")), kLossCure);
+    }
+
+    void check_silent(const MemberFacts& m) const {
+        if (m.node.client_url.empty())
+            return add(
+                kError, "member", m.name,
+                fmt::format("The member at {} was added, but has never started", m.node.peer_url),
+                fmt::format("Run coxctl start there, or coxctl member remove {} here. Ignore this "
+                            "while that host is joining.",
+                            m.name));
+        std::string cure = fmt::format(
+            "Start the host {0}, or repair the network to it. If its address has changed, run "
+            "coxctl start --address NEW there. If it is lost, run coxctl token create --replace "
+            "{0}.",
+            m.name);
+        if (is_stopped(m))
+            cure = "Run coxctl start on " + m.name +
+                   ". If it already runs, another host has taken its address, or a firewall "
+                   "rejects the connections.";
+        else if (port_state(m.ports, m.client) == kPortClosed &&
+                 port_state(m.ports, m.peer) == kPortClosed)
+            cure = fmt::format(
+                "Run coxctl start on {}. First stop any other program that listens on {}, and "
+                "check that no firewall rejects {}.",
+                m.name, m.api, m.client);
+        else if (is_running(m) && !is_reachable(port_state(m.ports, m.client)))
+            cure = fmt::format("It is running. Allow TCP to {} from this host.", m.client);
+        else if (is_running(m) && m.metrics.error().find("certificate") != std::string::npos)
+            cure = fmt::format(
+                "It is running, with other CAs or a wrong clock. Run coxctl doctor on {}.", m.name);
+        else if (is_running(m) && !lossy.empty())
+            cure = kLossCure;
+        else if (is_running(m))
+            cure = fmt::format(
+                "It accepts connections, so it hangs, has no free file descriptors, or the network "
+                "is slow (try --timeout 60s) or drops large packets (MTU). If it does not respond "
+                "to its own coxctl status, run coxctl restart on {}.",
+                m.name);
+        add(!m.node.is_learner, "member", m.name,
+            m.name + " does not respond: " + m.metrics.error(), cure);
+    }
+
+    void check_links_to(const MemberFacts& to) const {
+        has(to.links, "the connections from " + to.name);
+        for (const MemberFacts& from : facts.members)
+            if (is_cut_off(from, to))
+                add(!to.node.is_learner, "link", to.peer,
+                    fmt::format("{} reaches none of {}'s ports, such as {}: {}", from.name, to.name,
+                                to.peer, from.links->at(to.peer)),
+                    kRouteCure);
+        for (const std::string& address : {to.peer, to.client, to.api, to.proxy, to.balancer}) {
+            // An API server that waits for a quorum does not listen yet. HAProxy has its own check.
+            const bool may_be_closed =
+                address == to.balancer || (!to.ready && (address == to.api || address == to.proxy));
+            Groups errors;
+            for (const MemberFacts& from : facts.members)
+                if (is_blocked(from, address) && !is_cut_off(from, to) &&
+                    !(may_be_closed && from.links->at(address) == kPortClosed))
+                    errors[from.links->at(address)].push_back(from.name);
+            if (!errors.empty())
+                add(address == to.peer && !to.node.is_learner, "link", address,
+                    fmt::format("{} is unreachable at {}: {}", to.name, address,
+                                groups_text(errors)),
+                    fmt::format("Allow TCP to {} from all control-plane nodes.", address));
+        }
+    }
+
+    void check_quorum() const {
+        int voters = 0, running = 0, stopped = 0;
+        for (const MemberFacts& m : facts.members) {
+            if (m.node.is_learner) continue;
+            ++voters;
+            running += int(runs_with_data(m));
+            stopped += int(is_stopped(m));
+        }
+        if (has_quorum && voters == 2)
+            add(kWarning, "redundancy", "",
+                "The cluster has two voting members, so the loss of either one ends the quorum",
+                "Add a third control-plane node with coxctl token create.");
+        if (has_quorum) return;
+        if (facts.members.empty())
+            return add(kError, "quorum", "", "No member responds: " + facts.members_error,
+                       "Run coxctl start on each node, all at once.");
+        // A recovery can lose writes, so it is no cure while enough hosts exist.
+        const char* cure =
+            "Start the other hosts, or repair the network to them. Only if they are permanently "
+            "lost, "
+            "run coxctl recover, which can lose the latest writes.";
+        if (2 * (running + stopped) > voters)
+            cure = "Run coxctl start on the stopped nodes, all at once.";
+        if (2 * running > voters)
+            cure =
+                "Enough members are running. Cure the other findings; if there are none, check "
+                "that the network passes large packets (MTU).";
+        add(kError, "quorum", "", "The datastore has no quorum", cure);
+    }
+
+    void check_serves(const MemberFacts& m) const {
+        const std::string& name = m.name;
+        if (const auto repair = member_repair(*m.metrics); !repair.empty())
+            add(kError, "repair", name, fmt::format("{} {}", name, repair),
+                "Run coxctl start on any stopped node, and wait. " + read_log(name, "replica"));
+        else if (has_quorum && !m.is_up())
+            add(kError, "isolated", name, name + " runs, but is not in contact with the leader",
+                cure_for_isolated(m));
+        else if (m.report && !m.report->behind.empty())
+            add(kError, "behind", name,
+                name + " cannot follow the cluster specification: " + m.report->behind,
+                "Correct that on " + name + ". It then catches up by itself.");
+        else if (has_quorum && m.ready.failed())
+            add(kError, "apiserver", name,
+                fmt::format("The API server of {} is not ready: {}", name, m.ready.error()),
+                read_log(name, "apiserver"));
+    }
+
+    std::string cure_for_isolated(const MemberFacts& m) const {
+        for (const MemberFacts& other : facts.members) {
+            if (!other.quorum) continue;
+            if (is_cut_off(m, other) || is_cut_off(other, m)) return kRouteCure;
+            if (is_blocked(other, m.peer) || is_blocked(m, other.peer))
+                return fmt::format("Allow TCP to {} from all control-plane nodes.",
+                                   is_blocked(other, m.peer) ? m.peer : other.peer);
+            if (awaits_restore_of(m, other) || awaits_restore_of(other, m))
+                return "Run coxctl rollout resume. A restore has reached only some members.";
+            // The member list may come from either side of the restore.
+            if (other.status && m.status &&
+                (m.status->id != m.node.id || other.status->id != other.node.id) &&
+                m.status->cluster == other.status->cluster)
+                return fmt::format(
+                    "Its data is from before a restore. Run coxctl leave --force on {0}, and join "
+                    "it with coxctl token create --replace {0}.",
+                    m.name);
+        }
+        if (!lossy.empty()) return kLossCure;
+        return "Check that the network passes large packets (MTU) to " + m.peer + ". " +
+               read_log(m.name, "peer");
+    }
+
+    void check_datastore(const std::string& name, const StoreStatus& status) {
+        double lag = 0;
+        for (const MemberFacts& other : facts.members)
+            if (other.status) lag = std::max(lag, other.status->applied - status.applied);
+        if (lag > kMaxLagEntries)
+            add(kWarning, "lag", name, fmt::format("{} is {} log entries behind", name, lag),
+                "Check its disk and CPU with coxctl top.");
+        if (status.quota > 0 && status.size > 0.8 * status.quota)
+            add(kWarning, "quota", name,
+                fmt::format("The database of {} fills {:.0f}% of its quota", name,
+                            100 * status.size / status.quota),
+                "Delete objects, or raise quota-backend-bytes with coxctl config apply.");
+        for (const std::string& text : status.alarms) {
+            const auto at = text.find(" alarm:");
+            if (at == text.npos || !alarms.insert(text).second) continue;
+            std::string owner = text.substr(0, at);
+            for (const MemberFacts& m : facts.members)
+                if (owner == fmt::format("memberID:{}", m.node.id)) owner = m.name;
+            const std::string alarm = text.substr(at + 7, text.find(' ', at + 1) - at - 7);
+            add(kError, "alarm", owner, fmt::format("{} has raised the alarm {}", owner, alarm),
+                alarm == "NOSPACE" ? "Raise quota-backend-bytes with coxctl config apply, or "
+                                     "follow coxctl runbook full-disk."
+                                   : read_log(owner, "store") + " Then run coxctl alarm disarm.");
+        }
+    }
+
+    void check_agreement() {
+        Groups clusters, versions, hashes;
+        std::set<std::int64_t> compactions;
+        for (const MemberFacts& m : facts.members) {
+            if (m.metrics) versions[member_version(*m.metrics)].push_back(m.name);
+            if (m.status) clusters[m.status->cluster].push_back(m.name);
+            if (!has_scan(m.hash, "the data of " + m.name)) continue;
+            hashes[std::to_string(m.hash->hash)].push_back(m.name);
+            compactions.insert(m.hash->compacted);
+        }
+        if (clusters.size() > 1)
+            add(kError, "cluster", "",
+                "The members belong to different clusters: " + groups_text(clusters),
+                "Run coxctl leave --force on each node of the old cluster.");
+        else if (compactions.size() > 1)
+            out.unfinished.emplace_back("the members' data, which is being compacted");
+        else if (hashes.size() > 1)
+            add(kError, "hash", "",
+                "The members' data has different hashes: " + groups_text(hashes),
+                "On the node that differs, run coxctl snapshot save FILE and coxctl leave, and "
+                "join it again.");
+        if (versions.size() > 1)
+            add(kWarning, "version", "",
+                "The members run different releases: " + groups_text(versions),
+                "Finish the upgrade with coxctl upgrade.");
+    }
+};
+
+}  // namespace
+
+bool MemberFacts::is_up() const {
+    return metrics && member_repair(*metrics).empty() && !quorum.failed() &&
+           !(status && status->leader == 0);
+}
+
+std::vector<MemberState> member_states(const Facts& facts) {
+    std::vector<MemberState> out;
+    for (const MemberFacts& m : facts.members) {
+        out.push_back({.name = m.name,
+                       .votes = !m.node.is_learner,
+                       .is_up = m.is_up(),
+                       .is_leader = m.status && m.status->leader == m.node.id,
+                       .is_ready = !m.ready.failed(),
+                       .is_on_trial = m.report && m.report->trial.active,
+                       .lacks_files = m.report && m.report->disk.lacks_data});
+        for (const MemberFacts& other : facts.members)
+            if (other.metrics && is_blocked(m, other.peer))
+                out.back().unreachable.push_back(other.name);
+    }
+    return out;
+}
+
+std::string recovery_hazard(const Facts& facts, const std::string& name) {
+    const auto own = std::ranges::find(facts.members, name, &MemberFacts::name);
+    int voters = 0, usable = 0;
+    std::string newer;
+    for (const MemberFacts& m : facts.members) {
+        if (own != facts.members.end() && own->status && m.status &&
+            m.status->cluster == own->status->cluster && m.status->applied > own->status->applied)
+            newer = m.name + " has more recent data. Recover from that node";
+        if (m.node.is_learner) continue;
+        ++voters;
+        usable += int(runs_with_data(m) || (!m.metrics && m.name == name));
+    }
+    if (voters == 1 || 2 * usable <= voters) return newer;
+    return "most members are running once this one is, so a recovery could split the cluster. "
+           "Follow coxctl doctor, or permanently stop the others";
+}
+
+Diagnosis diagnose(const Facts& facts) {
+    Diagnosis out;
+    const Checks checks{facts, out};
+    for (const std::string& line : facts.worker_problems)
+        checks.add_worker_problem({"this host"}, line);
+    if (facts.is_only_worker) return out;
+    if (facts.on_etcd) {
+        checks.add(Checks::kWarning, "unchecked", "the cluster", "This node still serves from etcd",
+                   "Run coxctl migrate, or coxctl migrate rollback.");
+    } else if (!facts.host_error.empty()) {
+        checks.add(Checks::kError, "host", "", facts.host_error,
+                   "Correct that, or run coxctl doctor on another control-plane node. For a local "
+                   "cluster, run coxctl cluster status.");
+    } else if (!facts.lost_address.empty()) {
+        checks.add(Checks::kError, "address", "",
+                   "This host no longer has its address " + facts.lost_address,
+                   "Restore that address, or run coxctl start --address NEW here.");
+    } else if (!facts.live_cluster.empty()) {
+        checks.add(Checks::kError, "isolated", "",
+                   "This node is cut off from a cluster that has a quorum, and serves at " +
+                       facts.live_cluster,
+                   "Run coxctl doctor on another node, and check the network to it. If this node's "
+                   "keys were revoked, run coxctl leave --force here, and join it again.");
+    } else {
+        MemberChecks{checks}.run();
+        diagnose_api(checks);
+    }
+    std::ranges::stable_partition(out.findings, &Finding::is_error);
+    return out;
+}
+
+}  // namespace tools

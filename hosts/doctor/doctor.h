@@ -1,0 +1,58 @@
+#pragma once
+// `coxctl doctor`. gather_facts() looks at the cluster as a client does, and diagnose() judges what
+// it saw.
+
+#include <boost/json/value.hpp>
+#include <string>
+#include <vector>
+
+#include "hosts/doctor/facts.h"
+#include "hosts/engine/operation.h"
+
+namespace tools {
+
+struct DoctorOptions {
+    base::Millis timeout{5000};
+    // Only what each member knows about itself. That scans no data, and writes nothing.
+    bool is_quick = false;
+    bool allows_for_latency = false;  // extends `timeout` by 20 linearizable reads
+};
+
+// Needs no quorum. Blocks for about `options.timeout` at most.
+Facts gather_facts(const MasterHost& host, const DoctorOptions& options);
+
+struct Finding {
+    bool is_error = false;  // otherwise a warning
+    std::string check;      // a stable name, such as "quorum"
+    std::string subject;    // a member or an object; empty for the whole cluster
+    std::string problem;
+    std::string cure;
+};
+
+struct Diagnosis {
+    // Errors come first. A check that could not be made is a finding too, unless another finding
+    // names the cause, or it is `unfinished`.
+    std::vector<Finding> findings;
+    // What could not be read in full within the timeout, such as "the data of cp1".
+    std::vector<std::string> unfinished;
+};
+
+// These are pure.
+Diagnosis diagnose(const Facts& facts);
+std::vector<MemberState> member_states(const Facts& facts);
+// Why a new cluster should not start from the data of `name`, and the safe way; or "".
+std::string recovery_hazard(const Facts& facts, const std::string& name);
+
+std::string findings_text(const std::vector<Finding>& findings);
+boost::json::value findings_json(const Facts& facts);
+
+// Prints the findings of a quick look to standard error, if there are any and this node runs. They
+// do not stop a command, which may be the cure. `when` is such as "before the restart".
+// Returns the members that it has seen.
+std::vector<MemberState> print_checkup(const std::string& directory, std::string_view when);
+
+// Writes a gzipped tar archive with the findings, the facts and this node's log.
+base::Status write_support_bundle(const MasterHost& host, const Facts& facts,
+                                  const std::string& path);
+
+}  // namespace tools

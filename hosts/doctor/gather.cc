@@ -1,0 +1,380 @@
+// gather_facts(). A first round finds out which members respond, so that a hung one does not use up
+// the time of the checks that need only one.
+
+#include <fmt/format.h>
+
+#include <boost/json.hpp>
+#include <future>
+
+#include "hosts/balancer/haproxy.h"
+#include "hosts/doctor/api_facts.h"
+#include "hosts/doctor/doctor.h"
+#include "hosts/node/host_store.h"
+#include "hosts/node/live_cluster.h"
+#include "hosts/settings/convergence.h"
+#include "hosts/settings/setting_classes.h"
+#include "hosts/supervisor/quarantine.h"
+#include "hosts/system/network_probes.h"
+#include "hosts/system/own_address.h"
+#include "kvstore/admin/key_calls.h"
+#include "kvstore/admin/known_peers.h"
+
+namespace tools {
+
+namespace json = boost::json;
+namespace pb = etcdserverpb;
+
+namespace {
+
+// For ending the calls and printing the verdict.
+constexpr base::Millis kExitTime{250};
+
+// HOST:PORT, with the URL's own port unless there is another.
+std::string address_of(const std::string& url, std::uint16_t port = 0) {
+    const auto own = net::Endpoint::parse(url);
+    return own ? net::Endpoint{own->host, port != 0 ? port : own->port}.to_string() : "";
+}
+
+// Facts that are sought concurrently. None may be read until finish() has returned.
+class Round {
+  public:
+    template <class T, class Probe>
+    void seek(Fact<T>* into, const Probe& probe) {
+        start([into, probe] { *into = probe(); });
+    }
+    void wait_until(base::SteadyTime time) const {
+        for (const auto& one : pending_)
+            one.wait_until(time);
+    }
+    void finish() {
+        for (auto& one : std::exchange(pending_, {}))
+            one.get();
+    }
+
+  private:
+    void start(std::function<void()> work) {
+        pending_.push_back(std::async(std::launch::async, std::move(work)));
+    }
+
+    std::vector<std::future<void>> pending_;
+};
+
+class Gatherer {
+  public:
+    Gatherer(const MasterHost& host, const DoctorOptions& options)
+        : host_(host),
+          options_(options),
+          prober_{{"", host.api_tls()},
+                  std::chrono::steady_clock::now() + options.timeout - kExitTime} {}
+
+    Facts run(const Spec& settings) {
+        const auto nodes = find_members();
+        if (!nodes) {
+            facts_.members_error = nodes.error().message;
+            look_for_quorum(remembered_members(host_));
+            if (!may_be_own(host_.address())) facts_.lost_address = host_.address();
+            return std::move(facts_);
+        }
+        const auto api = net::Endpoint::parse(host_.api_url()).value_or(net::Endpoint());
+        for (const auto& node : *nodes)
+            members_.push_back({node.name, node, address_of(node.peer_url),
+                                address_of(node.client_url),
+                                node.is_learner ? "" : address_of(node.client_url, api.port)});
+        facts_.kubernetes = setting_of(settings, kReleaseKey);
+        if (const std::string vip = setting_of(settings, "vip"); !vip.empty())
+            facts_.vip = net::Endpoint{vip, api.port}.to_string();
+        if (options_.allows_for_latency) allow_for_latency();
+        look_at_members();
+        std::set<std::string> silent;
+        for (const MemberFacts& m : members_)
+            if (m.metrics.failed()) silent.insert(m.node.client_url);
+        // Behind NAT, a host responds at an address that it does not have.
+        if (silent.contains(host_.client_url()) && !may_be_own(host_.address()))
+            facts_.lost_address = host_.address();
+        look_for_quorum(silent);
+        facts_.is_removed = is_removed();
+        if (!options_.is_quick) look_deeper();
+        return std::move(facts_);
+    }
+
+  private:
+    base::Result<std::vector<ClusterNode>> find_members() const {
+        auto nodes = list_nodes(host_, host_.client_url(), options_.timeout / 5);
+        const auto peers =
+            read_known_peers(host_.files().path(kKnownPeersFile)).value_or(KnownPeers());
+        for (const auto& url : peers.client_urls) {
+            if (nodes) break;
+            if (auto theirs = list_nodes(host_, url, prober_.time_left() / 5))
+                nodes = std::move(theirs);
+        }
+        // One timeout may be a pause of this host.
+        if (!nodes) nodes = list_nodes(host_, host_.client_url(), prober_.time_left() / 2);
+        return nodes;
+    }
+
+    base::Result<Target> store_of(const ClusterNode& node, base::Millis timeout) const {
+        TRY(Target store, host_target(host_, {node.client_url}));
+        store.timeout = timeout;
+        return store;
+    }
+
+    base::Result<NodeReport> report_of(const ClusterNode& node, base::Millis timeout) const {
+        const auto now = [] {
+            return std::chrono::duration<double>(hosts::Clock::now().time_since_epoch()).count();
+        };
+        const double sent = now();
+        TRY(auto report, ask_node<NodeReport>(host_, node, "report", nullptr, timeout));
+        // The least offset that the round trip cannot explain.
+        report.clock_offset = report.time - std::clamp(report.time, sent, std::max(sent, now()));
+        return report;
+    }
+
+    base::Result<StoreStatus> status_of(const ClusterNode& node, base::Millis timeout) const {
+        TRY(const Target store, store_of(node, timeout));
+        TRY(const auto s, call_at<pb::StatusResponse>(store, "/etcdserverpb.Maintenance/Status",
+                                                      pb::StatusRequest()));
+        return StoreStatus{.cluster = fmt::format("{:x}", s.header().cluster_id()),
+                           .id = s.header().member_id(),
+                           .leader = s.leader(),
+                           .revision = s.header().revision(),
+                           .applied = double(s.raftappliedindex()),
+                           .size = double(s.dbsize()),
+                           .quota = double(s.dbsizequota()),
+                           .alarms = {s.errors().begin(), s.errors().end()}};
+    }
+
+    base::Result<TextByName> links_of(const MemberFacts& from, base::Millis timeout) const {
+        // With a VIP, each voter is a load balancer too.
+        const bool balances = !facts_.vip.empty() && !from.node.is_learner;
+        std::vector<std::string> addresses{balances ? facts_.vip : ""};
+        for (const MemberFacts& to : members_) {
+            if (&to == &from || !to.metrics) continue;
+            addresses.insert(addresses.end(), {to.peer, to.client});
+            if (balances) addresses.insert(addresses.end(), {to.api, to.proxy, to.balancer});
+        }
+        std::erase(addresses, "");
+        return ask_node<TextByName>(host_, from.node, "links",
+                                    json::object{{"addresses", json::value_from(addresses)},
+                                                 {"timeout", timeout.count() / 2}},
+                                    timeout);
+    }
+
+    // A cluster that is down gets no more time for the checks.
+    void allow_for_latency() {
+        const auto began = std::chrono::steady_clock::now();
+        const auto read = http_get(host_.client_url() + "/readyz/linearizable_read",
+                                   host_.tls().client(), base::Millis(1500));
+        const auto took = std::chrono::steady_clock::now() - began;
+        prober_.deadline += read ? 20 * took : took;
+    }
+
+    void look_at_members() {
+        Round round;
+        const base::Millis timeout = prober_.time_left() * 3 / 10;
+        for (MemberFacts& m : members_) {
+            if (m.node.client_url.empty()) continue;
+            round.seek(&m.metrics, [&] {
+                return http_get(m.node.client_url + "/metrics", host_.tls().client(), timeout);
+            });
+            round.seek(&m.report, [&] { return report_of(m.node, timeout); });
+        }
+        round.finish();
+        for (MemberFacts& m : members_) {
+            if (!m.report || m.node.is_learner) continue;
+            m.api = address_of(m.report->api);
+            m.balancer = address_of(m.report->api, kPeersPort);
+            if (const auto port =
+                    std::strtoul(m.report->setting("proxy-protocol-port").c_str(), nullptr, 0))
+                m.proxy = address_of(m.report->api, std::uint16_t(port));
+        }
+        for (MemberFacts& m : members_) {
+            if (m.metrics.failed())
+                round.seek(&m.ports, [&] {
+                    return probe_ports({m.peer, m.client, m.api}, timeout / 2);
+                });
+            if (!m.metrics) continue;
+            round.seek(&m.status, [&] { return status_of(m.node, timeout); });
+            if (m.report) round.seek(&m.links, [&] { return links_of(m, timeout); });
+            if (m.node.is_learner) continue;
+            round.seek(&m.quorum, [&] {
+                return http_get(m.node.client_url + "/readyz/linearizable_read",
+                                host_.tls().client(), timeout);
+            });
+            round.seek(&m.ready, [&] {
+                return http_get("https://" + m.api + "/readyz", host_.api_tls(), timeout);
+            });
+        }
+        round.finish();
+    }
+
+    static bool has_quorum(const MemberFacts& m) { return bool(m.quorum); }
+
+    // The cure deletes this node's data, so the list must be current.
+    bool is_removed() const {
+        const auto current = std::ranges::find_if(members_, has_quorum);
+        if (current == members_.end() ||
+            std::ranges::count(members_, host_.name(), &MemberFacts::name) > 0)
+            return false;
+        const auto store = store_of(current->node, prober_.time_left() / 2);
+        const auto list = store ? members_of(*store) : store.error();
+        return list && std::ranges::none_of(list->members(), [this](const pb::Member& m) {
+                   return m.name() == host_.name() ||
+                          std::ranges::count(m.peerurls(), host_.peer_url()) > 0;
+               });
+    }
+
+    // Members that do not respond to this node may have a quorum without it. The cure can delete
+    // this node's data, so a late response of this node, also through the VIP, must not count.
+    void look_for_quorum(std::set<std::string> silent) {
+        if (silent.empty() || std::ranges::any_of(members_, has_quorum)) return;
+        silent.erase(host_.client_url());
+        const auto live = find_live_cluster(host_, silent, prober_.time_left() / 2);
+        if (live && !http_get(host_.client_url() + "/readyz/linearizable_read",
+                              host_.tls().client(), prober_.time_left() / 2))
+            facts_.live_cluster = *live;
+    }
+
+    base::Result<DataHash> hash_of(const ClusterNode& node, std::int64_t revision) const {
+        TRY(const Target store, store_of(node, prober_.time_left()));
+        pb::HashKVRequest request;
+        request.set_revision(revision);
+        TRY(const auto h,
+            call_at<pb::HashKVResponse>(store, "/etcdserverpb.Maintenance/HashKV", request));
+        return DataHash{h.hash(), h.compact_revision()};
+    }
+
+    // The activities under a prefix of quarantine.h, each as ROLE/ACTIVITY.
+    base::Result<std::vector<std::string>> activities_at(const ClusterNode& node,
+                                                         const char* prefix) const {
+        TRY(const Target store, store_of(node, prober_.time_left()));
+        StoreSession session(store, store.timeout);
+        TRY(const KeyValues found, read_prefix(session, prefix));
+        std::vector<std::string> out;
+        for (const auto& [name, kv] : found)
+            out.emplace_back(name);
+        return out;
+    }
+
+    base::Result<Records> records_at(const ClusterNode& node) const {
+        TRY(const auto keyring, stored_keyring(host_, {node.client_url}, prober_.time_left()));
+        TRY(const StoredSpec stored, StoredSpec::from(keyring));
+        Records out{.rollout = stored.rollout.command};
+        for (const auto& [command, record] : stored.unfinished)
+            out.unfinished.push_back(command);
+        for (const auto& [issuer, until] : stored.former_issuers)
+            if (until > std::time(nullptr) &&
+                std::ranges::count(issuers_of(stored.spec), issuer) == 0)
+                out.issuers.push_back(issuer);
+        return out;
+    }
+
+    void look_deeper() {
+        for (const MemberFacts& m : members_)
+            if (m.ready && m.quorum && prober_.server.url != host_.api_url())
+                prober_.server.url = "https://" + m.api;
+        Round round;
+        const auto current = std::ranges::find_if(members_, has_quorum);
+        if (current != members_.end()) {
+            round.seek(&facts_.quarantine,
+                       [&] { return activities_at(current->node, kQuarantinePrefix); });
+            round.seek(&facts_.crashes, [&] { return activities_at(current->node, kCrashPrefix); });
+            round.seek(&facts_.records, [&] { return records_at(current->node); });
+        }
+        std::shared_future<base::Result<Webhooks>> webhooks;
+        if (!prober_.server.url.empty()) {
+            webhooks = std::async(std::launch::async, [this] { return prober_.webhooks(); });
+            round.seek(&facts_.webhooks, [webhooks] { return webhooks.get(); });
+            seek_api_facts(&round);
+        }
+        for (MemberFacts& m : members_) {
+            if (!m.report) continue;
+            round.seek(&m.backup, [&] {
+                return ask_node<BackupReport>(host_, m.node, "backup-status", nullptr,
+                                              prober_.time_left());
+            });
+            if (m.node.is_learner) continue;
+            round.seek(&m.probe, [&, webhooks] {
+                const Webhooks known =
+                    webhooks.valid() ? webhooks.get().value_or(Webhooks()) : Webhooks();
+                const base::Millis left = prober_.time_left();
+                return ask_node<ProbeReport>(
+                    host_, m.node, "probe",
+                    json::object{{"webhooks", json::value_from(known.servers)},
+                                 {"timeout", std::min<std::int64_t>(10'000, left.count() * 2 / 3)}},
+                    left);
+            });
+        }
+        // The scans would take the CPU from these checks.
+        round.wait_until(prober_.deadline - prober_.time_left() / 2);
+        seek_scans(&round);
+        round.finish();
+    }
+
+    // The facts whose cost grows with the data.
+    void seek_scans(Round* round) {
+        std::int64_t revision = INT64_MAX;
+        for (const MemberFacts& m : members_)
+            if (m.quorum && m.status) revision = std::min(revision, m.status->revision);
+        for (MemberFacts& m : members_) {
+            if (m.quorum && m.status)
+                round->seek(&m.hash, [&, revision] { return hash_of(m.node, revision); });
+            if (!m.report) continue;
+            // It reads the stored objects, which another finding says that it cannot.
+            if (m.is_up())
+                round->seek(&m.config_check, [&] {
+                    return call_node(host_, m.node, "config-check", nullptr, prober_.time_left());
+                });
+            round->seek(&m.snapshot, [&] {
+                return ask_node<BackupReport>(host_, m.node, "backup", nullptr,
+                                              prober_.time_left());
+            });
+        }
+    }
+
+    // The members that the endpoint should reach. None if it is a member's own address, or may be a
+    // VIP without a load balancer, as with kube-vip.
+    std::vector<ClusterNode> backends() const {
+        const auto keyring = host_.files().open_keyring();
+        std::vector<ClusterNode> out;
+        for (const MemberFacts& m : members_) {
+            if (!keyring || host_.identity(*keyring).api_url == "https://" + m.api) return {};
+            if (m.ready && m.report && m.report->setting("listen-api") == "one address")
+                out.push_back(m.node);
+        }
+        return out;
+    }
+
+    void seek_api_facts(Round* round) {
+        round->seek(&facts_.controllers, [this] { return prober_.controllers_canary(); });
+        round->seek(&facts_.scheduler, [this] { return prober_.scheduler_canary(); });
+        round->seek(&facts_.kubelets, [this] {
+            auto kubelets = prober_.kubelets();
+            if (kubelets && !kubelets->ready.empty())
+                facts_.addons = prober_.addon_faults(*kubelets);
+            if (kubelets) facts_.kubelet_errors = prober_.kubelet_errors(kubelets->ready);
+            return kubelets;
+        });
+        round->seek(&facts_.apiservices, [this] { return prober_.api_services(); });
+        // A standby's kubeconfig may name the standby itself.
+        if (!host_.is_standby())
+            round->seek(&facts_.endpoint, [this, nodes = backends()] {
+                return prober_.endpoint(host_.files().kubeconfig(), nodes);
+            });
+    }
+
+    const MasterHost& host_;
+    const DoctorOptions options_;
+    ApiProber prober_;
+    Facts facts_;
+    std::vector<MemberFacts>& members_ = facts_.members;
+};
+
+}  // namespace
+
+Facts gather_facts(const MasterHost& host, const DoctorOptions& options) {
+    const Spec settings = host.settings().value_or(Spec());
+    if (settings.contains("migration-etcd-server")) return {.on_etcd = true};
+    return Gatherer(host, options).run(settings);
+}
+
+}  // namespace tools

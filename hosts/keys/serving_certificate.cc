@@ -1,0 +1,44 @@
+#include "hosts/keys/serving_certificate.h"
+
+#include <fnmatch.h>
+
+#include <algorithm>
+
+#include "hosts/keys/api_names.h"
+#include "hosts/keys/host_files.h"
+
+namespace hosts {
+
+base::Result<net::CertificateSpec> serving_spec(const Keyring& keyring, const ServingClaim& claim,
+                                                Clock::time_point now) {
+    constexpr std::string_view kPrefix = "system:node:";
+    const net::PeerIdentity& client = claim.client;
+    net::CertificateSpec out{
+        .common_name = client.common_name,
+        .organizations = {"system:nodes"},
+        .server = true,
+        .validity = std::chrono::seconds(client.not_after - Clock::to_time_t(now))};
+    if (!client.verified || out.validity.count() <= 0 || !client.common_name.starts_with(kPrefix) ||
+        client.organizations != out.organizations)
+        return base::Error(base::Code::kPermissionDenied,
+                           "a node's client certificate is required");
+
+    net::CertificateSpec reserved = master_spec(keyring, {}, {});
+    reserved.dns_names.insert(reserved.dns_names.end(), {"*.svc", "*.svc.*"});
+    const std::string name = client.common_name.substr(kPrefix.size());
+    const auto matches = [&](const std::string& pattern) {
+        return ::fnmatch(pattern.c_str(), name.c_str(), FNM_CASEFOLD) == 0;
+    };
+    if (check_host(name) && canonical_ip(name).empty() && !name.ends_with('.') &&
+        std::ranges::none_of(reserved.dns_names, matches))
+        out.dns_names = {name};
+
+    TRY(const auto source, net::Endpoint::parse(claim.source));
+    const std::string address = canonical_ip(claim.address);
+    if ((source.host == address || source.host == "::ffff:" + address) &&
+        !address.starts_with("127.") && std::ranges::count(reserved.ip_addresses, address) == 0)
+        out.ip_addresses = {address};
+    return out;
+}
+
+}  // namespace hosts

@@ -1,0 +1,25 @@
+#pragma once
+// Serving certificates for the kubelets of Coxswain's workers. A Node's status is the kubelet's own
+// claim, so it cannot justify a certificate. Instead, the worker calls kServingPath: its client
+// certificate proves its name, and its connection proves its address.
+
+#include "hosts/keys/keyring.h"
+#include "net/http.h"
+
+namespace hosts {
+
+// POST {"request": PEM, "address": IP} returns {"certificate": PEM}.
+inline constexpr std::string_view kServingPath = "/coxswain/v1/serving-certificate";
+
+struct ServingClaim {
+    net::PeerIdentity client;
+    std::string source;   // of the connection, as IP:PORT
+    std::string address;  // that the node wants certified
+};
+
+// Has the node's name, and its address if that is the connection's. It never has a name by which
+// clients know the API server or a Service. PermissionDenied unless the client is a node. Pure.
+base::Result<net::CertificateSpec> serving_spec(const Keyring& keyring, const ServingClaim& claim,
+                                                Clock::time_point now);
+
+}  // namespace hosts

@@ -1,0 +1,138 @@
+#include "hosts/local/manifests.h"
+
+#include <absl/cleanup/cleanup.h>
+#include <fmt/format.h>
+#include <sys/mman.h>
+#include <unistd.h>
+
+#include <boost/json.hpp>
+#include <thread>
+
+#include "api/codec/json.h"
+#include "base/file.h"
+#include "hosts/local/owned.h"
+#include "hosts/system/http_call.h"
+
+namespace tools {
+
+namespace json = boost::json;
+
+namespace {
+
+// Empty unless the pointer leads to a string.
+std::string string_at(const json::value& value, const char* pointer) {
+    boost::system::error_code ec;
+    const json::value* found = value.find_pointer(pointer, ec);
+    return found != nullptr && found->is_string() ? std::string(found->get_string()) : "";
+}
+
+const json::array* array_at(const json::value& value, const char* pointer) {
+    boost::system::error_code ec;
+    const json::value* found = value.find_pointer(pointer, ec);
+    return found != nullptr ? found->if_array() : nullptr;
+}
+
+base::Result<json::value> request_json(const Cluster& cluster, const std::string& method,
+                                       const std::string& path, const std::string& body) {
+    TRY(const auto response, http_call(cluster.api_url() + path, cluster.admin_tls(),
+                                       std::chrono::minutes(1), body, method));
+    auto value = api::parse_json(response.text());
+    if (response.status / 100 == 2) return value;
+    return base::invalid_argument(value ? string_at(*value, "/message")
+                                        : fmt::format("{} returned {}", path, response.status));
+}
+
+base::Status apply_manifest(const Cluster& cluster, const Manifest& object) {
+    const auto slash = object.api_version.find('/');
+    std::string path =
+        slash == std::string::npos
+            ? "/api/"
+            : "/apis/" + net::percent_encode(object.api_version.substr(0, slash)) + "/";
+    path += net::percent_encode(object.api_version.substr(slash + 1));
+    TRY(const json::value discovery, request_json(cluster, "GET", path, ""));
+    const json::array* resources = array_at(discovery, "/resources");
+    for (const json::value& resource : resources != nullptr ? *resources : json::array()) {
+        const std::string plural = string_at(resource, "/name");
+        if (string_at(resource, "/kind") != object.kind || plural.find('/') != plural.npos)
+            continue;
+        const json::value* namespaced = resource.get_object().if_contains("namespaced");
+        if (namespaced != nullptr && *namespaced == true)
+            path += "/namespaces/" + net::percent_encode(object.namespace_name.empty()
+                                                             ? "default"
+                                                             : object.namespace_name);
+        // With the same manager, an implied Namespace would lose the labels of an earlier manifest.
+        path += fmt::format("/{}/{}?force=true&fieldManager={}", plural,
+                            net::percent_encode(object.name),
+                            object.is_optional ? "coxctl-import" : "coxctl&fieldValidation=Strict");
+        TRY_VOID(request_json(cluster, "APPLY", path, object.json));
+        return {};
+    }
+    return base::not_found(fmt::format("{:?} has no such kind", object.api_version));
+}
+
+}  // namespace
+
+base::Result<ClusterFixture> ClusterFixture::read(const FixtureSources& sources) {
+    ClusterFixture out;
+    if (sources.manifests.empty() && sources.pools.empty() && sources.scenario.empty()) return out;
+    const json::object request{
+        {"manifests", json::array(sources.manifests.begin(), sources.manifests.end())},
+        {"pools", json::array(sources.pools.begin(), sources.pools.end())},
+        {"scenario", sources.scenario}};
+    const int output = ::memfd_create("fixture", MFD_CLOEXEC);
+    if (output < 0) return base::errno_error(errno, "memfd_create");
+    const absl::Cleanup close_output = [&] { ::close(output); };
+    TRY(const int code,
+        run_owned({coxswain_program(), "__fixture", api::json_text(request)}, output));
+    if (code > 1)
+        return base::internal_error(
+            fmt::format("{} could not read the manifests: exit code {}", coxswain_program(), code));
+    TRY(const auto text, base::Mapping::of(output, ::lseek(output, 0, SEEK_END), "the manifests"));
+    if (code == 1) return base::invalid_argument(std::string(text.bytes()));
+    TRY(const json::value fixture, api::parse_json(text.bytes()));
+    for (const auto& warning : fixture.at("warnings").as_array())
+        fmt::print(stderr, "{}\n", string_at(warning, ""));
+    for (const auto& node : fixture.at("nodes").as_array())
+        out.nodes[string_at(node, "/metadata/name")] = api::json_text(node);
+    for (const auto& item : fixture.at("objects").as_array())
+        out.manifests.push_back({.origin = string_at(item, "/origin"),
+                                 .api_version = string_at(item, "/object/apiVersion"),
+                                 .kind = string_at(item, "/object/kind"),
+                                 .namespace_name = string_at(item, "/object/metadata/namespace"),
+                                 .name = string_at(item, "/object/metadata/name"),
+                                 .json = api::json_text(item.at("object")),
+                                 .is_optional = item.at("optional").as_bool()});
+    return out;
+}
+
+base::Status apply_manifests(const Cluster& cluster, std::vector<Manifest> manifests) {
+    // For a new CRD to be served.
+    constexpr std::chrono::seconds kPatience{5};
+    // Every Namespace gets a default ServiceAccount, but only once the controllers have started.
+    constexpr std::chrono::seconds kPatienceWithControllers{60};
+    auto progressed = std::chrono::steady_clock::now();
+    for (;;) {
+        base::Status outcome;
+        std::string skipped;
+        const auto applied = std::erase_if(manifests, [&](const Manifest& object) {
+            const base::Status done = apply_manifest(cluster, object);
+            if (!done && object.is_optional)
+                skipped += fmt::format("skipped {}: {:?}\n", object.origin, done.error().message);
+            else if (!done && outcome)
+                outcome = done.error().with_context(object.origin);
+            return done.has_value();
+        });
+        if (manifests.empty()) return {};
+        const auto now = std::chrono::steady_clock::now();
+        if (applied > 0) progressed = now;
+        const bool awaits_controllers =
+            !outcome && outcome.error().message.ends_with(R"(serviceaccount "default" not found)");
+        if (now - progressed > (awaits_controllers ? kPatienceWithControllers : kPatience)) {
+            fmt::print(stderr, "{}", skipped);
+            return outcome;
+        }
+        std::this_thread::sleep_for(base::Millis(50));
+    }
+}
+
+}  // namespace tools

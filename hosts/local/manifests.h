@@ -1,0 +1,40 @@
+#pragma once
+// The objects and nodes that a local cluster gets at its start. Blocking; main thread.
+
+#include <string>
+#include <vector>
+
+#include "hosts/local/cluster.h"
+
+namespace tools {
+
+struct Manifest {
+    std::string origin;  // for errors
+    std::string api_version;
+    std::string kind;
+    std::string namespace_name;
+    std::string name;
+    std::string json;
+    bool is_optional = false;  // dumped or implied: if it is rejected, it is skipped
+};
+
+// What `coxswain simulate` takes.
+struct FixtureSources {
+    std::vector<std::string> manifests;  // paths
+    std::vector<std::string> pools;      // YAML
+    std::string scenario;                // a path, or ""
+};
+
+struct ClusterFixture {
+    // Runs coxswain, and prints on stderr what it has left out. An error names the file.
+    static base::Result<ClusterFixture> read(const FixtureSources& sources);
+
+    std::vector<Manifest> manifests;
+    std::map<std::string, std::string> nodes;  // as ClusterOptions::shaped_nodes
+};
+
+// With server-side apply. An object may precede its Namespace or its CRD, because those that fail
+// are retried while others succeed. An error names the file and the object.
+base::Status apply_manifests(const Cluster& cluster, std::vector<Manifest> manifests);
+
+}  // namespace tools

@@ -1,0 +1,77 @@
+// KubeadmNode::check_objects().
+
+#include <fmt/format.h>
+
+#include <map>
+
+#include "api/beta_versions.h"
+#include "api/codec/envelope.h"
+#include "api/proto/core_v1_node.pb.h"
+#include "api/scheme.h"
+#include "hosts/migration/kubeadm_node.h"
+
+namespace tools {
+namespace {
+
+// Why Coxswain could not decode the value, or "".
+std::string problem_of(std::string_view value) {
+    if (!api::is_envelope(value)) {
+        const auto type = api::peek_type(value);
+        return type && api::is_convertible_beta(*type)
+                   ? "stored as JSON of a beta version; rewrite them with kubectl replace"
+                   : "";
+    }
+    const auto envelope = api::decode_envelope(value);
+    if (!envelope) return "corrupt; delete them";
+    const auto& [version, kind] = envelope->type;
+    if (kind == "RangeAllocation" || api::find_kind(version, kind) != nullptr ||
+        api::is_convertible_beta(envelope->type))
+        return "";
+    return fmt::format(
+        "stored as {} {}, which Coxswain does not serve; rewrite them with kubectl replace, or "
+        "delete them",
+        version, kind);
+}
+
+void note_kubelet(std::string_view value, std::map<std::string, std::string>* kubelets) {
+    const auto envelope = api::decode_envelope(value);
+    k8s::io::api::core::v1::Node node;
+    if (envelope && node.ParseFromString(std::string(envelope->raw)))
+        kubelets->emplace(node.status().nodeinfo().kubeletversion(), node.metadata().name());
+}
+
+// The base64 of a PEM certificate.
+std::string_view pem_body(std::string_view pem) {
+    pem.remove_prefix(pem.find('\n', pem.find("-----BEGIN")) + 1);
+    return pem.substr(0, pem.find("-----END"));
+}
+
+}  // namespace
+
+base::Status KubeadmNode::check_objects(ImportSource& source) {
+    std::map<std::string, std::pair<std::size_t, std::string>> problems;  // count and example
+    std::string published_cas;
+    for (;;) {
+        TRY(const auto page, source.next());
+        if (page.empty()) break;
+        for (const auto& kv : page) {
+            if (kv.key() == "/registry/configmaps/kube-system/extension-apiserver-authentication")
+                published_cas = kv.value();
+            if (kv.key().starts_with("/registry/minions/")) note_kubelet(kv.value(), &kubelets);
+            const std::string problem = problem_of(kv.value());
+            if (!problem.empty() && problems[problem].first++ == 0)
+                problems[problem].second = kv.key();
+        }
+    }
+    if (!published_cas.starts_with("k8s:enc:") &&
+        published_cas.find(pem_body(keyring.api_cas().front().pair.certificate)) ==
+            std::string::npos)
+        blockers.push_back("the data does not belong to the cluster of " +
+                           api_server.value("client-ca-file") + "; use that cluster's own files");
+    for (const auto& [problem, found] : problems)
+        blockers.push_back(
+            fmt::format("{} objects, such as {}, are {}", found.first, found.second, problem));
+    return {};
+}
+
+}  // namespace tools

@@ -1,0 +1,76 @@
+#include "hosts/node/host_api.h"
+
+#include <boost/json.hpp>
+
+#include "hosts/system/http_call.h"
+#include "hosts/system/progress.h"
+#include "hosts/system/retry.h"
+
+namespace tools {
+
+namespace json = boost::json;
+
+base::Result<json::value> call_api(const MasterHost& host, const std::string& method,
+                                   const std::string& path, const json::value& body) {
+    return ApiEndpoint{host.api_url(), host.api_tls()}.call(method, path, body);
+}
+
+base::Result<json::value> ApiEndpoint::call(const std::string& method, const std::string& path,
+                                            const json::value& body) const {
+    TRY(const auto response,
+        http_call(url + path, tls, timeout, body.is_null() ? "" : json::serialize(body), method,
+                  nullptr, token));
+    boost::system::error_code ec;
+    json::value out = json::parse(response.text(), ec);
+    if (response.status / 100 == 2 && !ec) return out;
+    base::Code code = response.status == 404 ? base::Code::kNotFound : base::Code::kUnavailable;
+    if (response.status == 409) code = base::Code::kAborted;
+    return base::Error(code, method + " " + path + ": " +
+                                 (ec ? std::string(response.text()) : string_at(out, "/message")));
+}
+
+const json::value& value_at(const json::value& root, std::string_view pointer) {
+    static const json::value null;
+    boost::system::error_code ec;
+    const json::value* found = root.find_pointer(pointer, ec);
+    return found != nullptr ? *found : null;
+}
+
+double number_at(const json::value& root, std::string_view pointer) {
+    const json::value& found = value_at(root, pointer);
+    return found.is_number() ? found.to_number<double>() : 0;
+}
+
+json::object object_at(const json::value& root, std::string_view pointer) {
+    const json::value& found = value_at(root, pointer);
+    return found.is_object() ? found.get_object() : json::object();
+}
+
+std::string string_at(const json::value& root, std::string_view pointer) {
+    const json::value& found = value_at(root, pointer);
+    return found.is_string() ? std::string(found.get_string()) : "";
+}
+
+json::array array_at(const json::value& root, std::string_view pointer) {
+    const json::value& found = value_at(root, pointer);
+    return found.is_array() ? found.get_array() : json::array();
+}
+
+void bind_administrators(const MasterHost& host) {
+    const json::object subject{{"kind", "Group"}, {"name", hosts::kAdminGroup}};
+    const json::object binding{{"apiVersion", "rbac.authorization.k8s.io/v1"},
+                               {"kind", "ClusterRoleBinding"},
+                               {"metadata", json::object{{"name", hosts::kAdminGroup}}},
+                               {"roleRef", {{"kind", "ClusterRole"}, {"name", "cluster-admin"}}},
+                               {"subjects", json::array(1, subject)}};
+    const auto bound = retry_for(base::Millis(15'000), [&] {
+        const auto made = call_api(
+            host, "POST", "/apis/rbac.authorization.k8s.io/v1/clusterrolebindings", binding);
+        return made || made.error().code == base::Code::kAborted ? base::Status() : made.error();
+    });
+    if (!bound)
+        say("admin.kubeconfig has no permissions until you bind the group {} to cluster-admin: {}",
+            hosts::kAdminGroup, bound.error().message);
+}
+
+}  // namespace tools

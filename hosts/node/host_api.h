@@ -1,0 +1,43 @@
+#pragma once
+// Requests to this node's Kubernetes API, with the node's own credentials. Blocking; main thread.
+
+#include <boost/json/value.hpp>
+#include <string>
+
+#include "hosts/node/master_host.h"
+
+namespace tools {
+
+struct ApiEndpoint {
+    std::string url;
+    net::ClientTls tls;
+    base::Millis timeout{15'000};
+    std::string token{};  // a bearer token, if `tls` has no certificate
+
+    // A PATCH is a merge patch. NotFound for 404, Aborted for 409, and Unavailable for other
+    // failures. Any thread.
+    base::Result<boost::json::value> call(const std::string& method, const std::string& path,
+                                          const boost::json::value& body = nullptr) const;
+};
+
+// ApiEndpoint::call() on this node.
+base::Result<boost::json::value> call_api(const MasterHost& host, const std::string& method,
+                                          const std::string& path,
+                                          const boost::json::value& body = nullptr);
+
+// The value at a JSON pointer, or null. It lives as long as `root`.
+const boost::json::value& value_at(const boost::json::value& root, std::string_view pointer);
+// The number at a JSON pointer, or 0.
+double number_at(const boost::json::value& root, std::string_view pointer);
+// The object at a JSON pointer, or an empty one.
+boost::json::object object_at(const boost::json::value& root, std::string_view pointer);
+// The string at a JSON pointer, or "".
+std::string string_at(const boost::json::value& root, std::string_view pointer);
+// The array at a JSON pointer, or an empty one.
+boost::json::array array_at(const boost::json::value& root, std::string_view pointer);
+
+// Binds hosts::kAdminGroup to cluster-admin, unless that binding exists. Only prints a failure,
+// because the admission policies of an adopted cluster may forbid it.
+void bind_administrators(const MasterHost& host);
+
+}  // namespace tools

@@ -1,0 +1,193 @@
+#include "hosts/node/host_store.h"
+
+#include <fmt/format.h>
+
+#include "base/file.h"
+#include "hosts/system/retry.h"
+#include "hosts/coordination/put_at.h"
+#include "kvstore/errors.h"
+#include "kvstore/proto/rpc.pb.h"
+
+namespace tools {
+
+namespace pb = etcdserverpb;
+
+base::Result<Target> host_target(const MasterHost& host, std::vector<std::string> urls) {
+    if (urls.empty()) urls = host.stores();
+    return target_at(urls, host.tls());
+}
+
+namespace {
+
+// By which a new host knows the cluster: the oldest authority that does not end before the token.
+// What newer ones sign leads to it, and all masters know it.
+base::Result<std::string> lasting_authority(const MasterHost& host, std::chrono::seconds life) {
+    TRY(const hosts::Keyring keyring, host.files().open_keyring());
+    hosts::Authorities cas = keyring.api_cas();
+    if (!keyring.external_cas.empty()) return cas.front().pair.certificate;
+    // One without a key is an adopted CA's issuer, which also vouches for other servers.
+    std::erase_if(cas, [](const auto& ca) { return ca.is_revoked || ca.pair.key.empty(); });
+    // Whoever believes an older one believes what the newer ones sign, too.
+    for (auto a = cas.rbegin(); a != cas.rend(); ++a) {
+        TRY(const auto info, net::parse_certificate(a->pair.certificate));
+        if (info.not_after > hosts::Clock::now() + life) return a->pair.certificate;
+    }
+    // None lasts so long: the newest may not have signed what this host shows at the moment.
+    TRY(const std::string shown, base::read_file(host.files().master()));
+    TRY(const auto own, net::parse_certificate(shown));
+    for (const auto& a : cas) {
+        TRY(const auto info, net::parse_certificate(a.pair.certificate));
+        if (info.common_name == own.issuer) return a.pair.certificate;
+    }
+    return cas.front().pair.certificate;
+}
+
+}  // namespace
+
+base::Result<pb::MemberListResponse> members_of(const Target& store) {
+    pb::MemberListRequest request;
+    request.set_linearizable(true);
+    return call_at<pb::MemberListResponse>(store, "/etcdserverpb.Cluster/MemberList", request);
+}
+
+base::Status remove_member(const Target& store, std::uint64_t id) {
+    pb::MemberRemoveRequest request;
+    request.set_id(id);
+    base::Status done;
+    // A member that has just restarted counts only after a moment.
+    const bool is_decided = retry_for(base::Millis(10'000), [&] {
+        const auto removed = call_at<pb::MemberRemoveResponse>(
+            store, "/etcdserverpb.Cluster/MemberRemove", request);
+        done = removed ? base::Status() : removed.error();
+        return done || !kvstore::errors::is(done.error(), kvstore::errors::unhealthy());
+    });
+    if (done) return done;
+    return done.error().with_context(
+        is_decided ? "the removal of the member is not confirmed, see coxctl member list"
+                   : "the other members would have no quorum, see coxctl doctor");
+}
+
+base::Status add_backends(const MasterHost& host, base::Millis timeout, HaproxyOptions* options) {
+    TRY(const auto api, net::Endpoint::parse(host.api_url()));
+    TRY(Target store, host_target(host));
+    store.timeout = timeout;
+    TRY(const auto list, call_at<pb::MemberListResponse>(store, "/etcdserverpb.Cluster/MemberList",
+                                                         pb::MemberListRequest()));
+    TRY(const Spec settings, host.settings());
+    options->proxy_protocol_port = std::uint16_t(
+        std::strtoul(setting_of(settings, "proxy-protocol-port").c_str(), nullptr, 0));
+    return add_backends(list, api.port, options);
+}
+
+base::Status add_backends(const pb::MemberListResponse& list, std::uint16_t api_port,
+                          HaproxyOptions* options) {
+    options->with_keepalived = true;
+    options->cluster = fmt::format("{:x}", list.header().cluster_id());
+    for (const auto& m : list.members()) {
+        if (m.peerurls_size() == 0 || m.islearner()) continue;
+        TRY(const auto peer, net::Endpoint::parse(m.peerurls(0)));
+        options->masters.push_back({m.name().empty() ? fmt::format("{:x}", m.id()) : m.name(),
+                                   net::Endpoint{peer.host, api_port}.to_string()});
+    }
+    std::ranges::sort(options->masters, {}, &NamedHost::name);
+    return check_backends(*options);
+}
+
+base::Status update_peer_url(const MasterHost& host) {
+    TRY(const Target known, host_target(host));
+    TRY(const auto list, call_at<pb::MemberListResponse>(known, "/etcdserverpb.Cluster/MemberList",
+                                                         pb::MemberListRequest()));
+    // Its own master, which the others do not hear, comes last: it may be the only one.
+    std::vector<std::string> urls;
+    pb::MemberUpdateRequest request;
+    request.add_peerurls(host.peer_url());
+    for (const auto& m : list.members())
+        if (m.name() == host.name())
+            request.set_id(m.id());
+        else if (!m.islearner())
+            urls.insert(urls.end(), m.clienturls().begin(), m.clienturls().end());
+    urls.push_back(host.client_url());
+    TRY(const Target store, host_target(host, std::move(urls)));
+    TRY(const auto done,
+        call_at<pb::MemberUpdateResponse>(store, "/etcdserverpb.Cluster/MemberUpdate", request));
+    (void)done;
+    return {};
+}
+
+base::Status confirm_client_url(const MasterHost& host) {
+    TRY(const Target store, host_target(host));
+    TRY(const auto list, members_of(store));
+    for (const auto& m : list.members())
+        for (const auto& url : m.clienturls())
+            if (url == host.client_url()) return {};
+    return base::not_found("no member advertises the client URL " + host.client_url());
+}
+
+base::Result<std::string> make_join_line(const MasterHost& host, int uses,
+                                         std::chrono::seconds life, const char* command) {
+    TRY(const Target store, host_target(host));
+    const hosts::NewToken made = hosts::make_token(uses);
+    pb::LeaseGrantRequest lease;
+    lease.set_ttl(life.count());
+    TRY(const auto granted,
+        call_at<pb::LeaseGrantResponse>(store, "/etcdserverpb.Lease/LeaseGrant", lease));
+    pb::PutRequest put;
+    put.set_key(std::string(hosts::kTokenPrefix) + made.token.id);
+    put.set_value(encode(made.token));
+    put.set_lease(granted.id());
+    TRY(const auto done, call_at<pb::PutResponse>(store, "/etcdserverpb.KV/Put", put));
+    (void)done;
+    TRY(const std::string arguments, join_arguments(host, made.text, life));
+    return fmt::format("coxctl {} {}", command, arguments);
+}
+
+base::Result<std::string> join_arguments(const MasterHost& host, const std::string& token,
+                                         std::chrono::seconds life) {
+    TRY(const std::string authority, lasting_authority(host, life));
+    TRY(const std::string digest, hosts::fingerprint(authority));
+    return fmt::format("{} --token {} --ca-hash {}",
+                       host.api_url().substr(std::string_view("https://").size()), token, digest);
+}
+
+base::Result<hosts::Keyring> stored_keyring(const MasterHost& host, std::vector<std::string> urls,
+                                            base::Millis timeout) {
+    TRY(Target store, host_target(host, std::move(urls)));
+    store.timeout = timeout;
+    pb::RangeRequest request;
+    request.set_key(std::string(hosts::kKeyringKey));
+    const auto found = call_at<pb::RangeResponse>(store, "/etcdserverpb.KV/Range", request);
+    if (!found)
+        return found.error().with_context(
+            "cannot read the specification, which needs a quorum (see coxctl doctor)");
+    if (found->kvs().empty()) return base::not_found("the datastore has no keyring");
+    TRY(const std::string key, host.files().cluster_key());
+    return hosts::open_keyring(found->kvs(0).value(), key);
+}
+
+base::Result<hosts::Keyring> change_keyring(
+    const MasterHost& host, const std::function<base::Status(hosts::Keyring*)>& change,
+    const std::string& new_cluster_key) {
+    constexpr int kAttempts = 5;
+    TRY(const Target store, host_target(host));
+    TRY(const std::string key, host.files().cluster_key());
+    for (int attempt = 0; attempt < kAttempts; ++attempt) {
+        pb::RangeRequest range;
+        range.set_key(std::string(hosts::kKeyringKey));
+        TRY(const auto found, call_at<pb::RangeResponse>(store, "/etcdserverpb.KV/Range", range));
+        if (found.kvs_size() == 0)
+            return base::not_found("the datastore has no keyring yet; try again in a few seconds");
+        TRY(hosts::Keyring keyring, hosts::open_keyring(found.kvs(0).value(), key));
+        TRY_VOID(change(&keyring));
+        keyring.generation = std::max(keyring.generation + 1, found.kvs(0).mod_revision());
+        TRY(const std::string sealed,
+            hosts::seal_keyring(keyring, new_cluster_key.empty() ? key : new_cluster_key));
+        const auto txn = hosts::put_at(found.kvs(0).mod_revision(), hosts::kKeyringKey, sealed);
+        TRY(const auto done, call_at<pb::TxnResponse>(store, "/etcdserverpb.KV/Txn", txn));
+        if (!done.succeeded()) continue;
+        TRY_VOID(host.files().write_keyring(sealed));
+        return keyring;
+    }
+    return base::unavailable("cannot update the keyring because of concurrent updates; try again");
+}
+
+}  // namespace tools

@@ -1,0 +1,56 @@
+#include "hosts/node/live_cluster.h"
+
+#include <future>
+#include <map>
+
+#include "hosts/node/host_store.h"
+#include "hosts/system/http_call.h"
+#include "kvstore/admin/known_peers.h"
+#include "kvstore/proto/rpc.pb.h"
+
+namespace tools {
+
+bool is_api_ready(const net::Endpoint& endpoint, base::Millis timeout) {
+    const std::string url = "https://" + endpoint.to_string() + "/readyz";
+    const net::ClientTls tls{.skip_verify = true};
+    auto response = http_call(url, tls, timeout / 2);
+    // This one is open to all, but may be out of date.
+    if (response && response->status / 100 == 4)
+        response = http_call(url + "?balancer", tls, timeout / 2);
+    return response && response->status == 200;
+}
+
+std::set<std::string> remembered_members(const MasterHost& host) {
+    const std::vector<std::string> own = host.stores();
+    std::set<std::string> out(own.begin(), own.end());
+    if (const auto peers = read_known_peers(host.files().path(kKnownPeersFile)))
+        out.insert(peers->client_urls.begin(), peers->client_urls.end());
+    return out;
+}
+
+std::optional<std::string> find_live_cluster(const MasterHost& host,
+                                             const std::set<std::string>& client_urls,
+                                             base::Millis timeout) {
+    std::map<std::string, std::future<bool>> probes;
+    std::set<std::string> api_hosts{setting_of(host.settings().value_or(Spec()), "vip")};
+    for (const std::string& url : client_urls) {
+        probes[url] = std::async(std::launch::async, [&] {
+            auto store = host_target(host, {url});
+            if (store) store->timeout = timeout;
+            return store && members_of(*store);
+        });
+        api_hosts.insert(net::Endpoint::parse(url).value_or(net::Endpoint()).host);
+    }
+    const net::Endpoint own = net::Endpoint::parse(host.api_url()).value_or(net::Endpoint());
+    for (const std::string& name : api_hosts) {
+        if (name.empty() || name == own.host) continue;
+        const net::Endpoint api{name, own.port};
+        probes["https://" + api.to_string()] =
+            std::async(std::launch::async, is_api_ready, api, timeout);
+    }
+    for (auto& [url, probe] : probes)
+        if (probe.get()) return url;
+    return std::nullopt;
+}
+
+}  // namespace tools

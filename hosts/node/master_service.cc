@@ -1,0 +1,275 @@
+// MasterHost's process: its systemd units, or else its pid files.
+
+#include <fmt/format.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <csignal>
+#include <filesystem>
+#include <thread>
+
+#include "base/file.h"
+#include "base/program.h"
+#include "hosts/balancer/vip.h"
+#include "hosts/node/config_check.h"
+#include "hosts/node/master_host.h"
+#include "hosts/node/systemd_unit.h"
+#include "hosts/settings/config_lines.h"
+#include "hosts/settings/settings.h"
+#include "hosts/system/http_call.h"
+
+namespace tools {
+
+namespace fs = std::filesystem;
+
+namespace {
+
+constexpr const char* kUnits = "/etc/systemd/system/";
+constexpr base::Millis kCallTimeout{3000};
+
+base::Status run_in_shell(const std::string& command) {
+    // NOLINTNEXTLINE(bugprone-command-processor): only a checked node name is put into it.
+    const int code = std::system(command.c_str());
+    if (code == 0) return {};
+    return base::unavailable("\"" + command + "\" failed");
+}
+
+// The one that was installed with the programs, by a package or by meson install, and that systemd
+// finds: it looks below these two only.
+bool has_installed_unit() {
+    const fs::path prefix = fs::path(server_program()).parent_path().parent_path();
+    std::error_code ignored;
+    return (prefix == "/usr" || prefix == "/usr/local") &&
+           fs::exists(prefix / "lib/systemd/system/coxswain.service", ignored);
+}
+
+}  // namespace
+
+bool has_systemd() {
+    std::error_code ignored;
+    return fs::is_directory("/run/systemd/system", ignored);
+}
+
+std::string MasterHost::unit() const {
+    return options_.directory == kHostDirectory ? "coxswain" : "coxswain-" + options_.name;
+}
+
+std::string MasterHost::unit_file() const {
+    return kUnits + unit() + ".service";
+}
+
+bool MasterHost::has_own_unit() const {
+    return options_.directory != kHostDirectory || !has_installed_unit();
+}
+
+std::string MasterHost::describe_start() const {
+    if (has_systemd() && !has_own_unit()) return fmt::format("enable and start {}", unit());
+    if (has_systemd()) return fmt::format("write {}, and start {}", unit_file(), unit());
+    return fmt::format("start coxswain server --config {} (systemd is not available)",
+                       config_file());
+}
+
+// A unit in /etc goes before the installed one: what coxctl wrote when the programs were elsewhere
+// would start those. An administrator's own stays.
+base::Status MasterHost::write_unit(const std::string& program) const {
+    if (has_own_unit())
+        return base::write_file_atomic(unit_file(), systemd_unit(program, config_file()));
+    const auto text = base::read_file(unit_file());
+    if (!text || unit_runs(*text, program)) return {};
+    // What starts it with the host leads to that file.
+    TRY_VOID(run_in_shell("systemctl disable --quiet " + unit()));
+    std::error_code ec;
+    fs::remove(unit_file(), ec);
+    return ec ? base::unavailable("remove " + unit_file() + ": " + ec.message()) : base::Status();
+}
+
+base::Status MasterHost::write_drop_in() const {
+    TRY(const Spec config, settings());
+    const std::string data = setting_of(config, "data-dir");
+    std::error_code ec;
+    // Only root writes these.
+    std::string granted;
+    for (const auto& entry : fs::directory_iterator(unit_file() + ".d", ec))
+        granted += base::read_file(entry.path()).value_or("") + "\n";
+    std::vector<std::string> directories{options_.directory};
+    for (const std::string& path :
+         {options_.state, data, setting_of(config, "snapshot-dir"),
+          fs::path(setting_of(config, "audit-log-path")).parent_path().string()}) {
+        if (!path.starts_with('/')) continue;
+        if (is_granted(path, granted)) {
+            directories.push_back(path);
+            continue;
+        }
+        // Or the service could redirect a symbolic link afterwards.
+        directories.push_back(fs::weakly_canonical(path, ec));
+        if (ec) return base::errno_error(ec.value(), path);
+        // Without a drop-in, no sandboxed service has run yet.
+        const auto allowed = granted.empty()
+                                 ? check_storable_path("a directory", directories.back())
+                                 : check_writable_grant(directories.back(), granted);
+        if (!allowed) return allowed.error().with_context(config_file());
+    }
+    // systemd can only open up what exists.
+    for (const auto& directory : directories)
+        TRY_VOID(base::make_directories(directory, 0700));
+    TRY_VOID(base::make_directories(unit_file() + ".d"));
+    // The VIP's service runs what it finds there, with more privileges than the server has.
+    TRY_VOID(base::make_directories(vip_directory(*this), 0700));
+    return base::write_file_atomic(drop_in_file(),
+                                   paths_drop_in(data, directories, vip_directory(*this)));
+}
+
+// The server rejects a repeated key. Two kinds are not the operator's to fix: those that an earlier
+// release has run with, and those that its `init --set` put into the keyring.
+base::Status MasterHost::drop_shadowed_settings() const {
+    TRY(const hosts::Keyring keyring, files_.open_keyring());
+    const bool is_upgrade = !base::read_file(files_.kubelet_client());
+    return comment_out_repeated_keys(config_file(), [&](const std::string& line) {
+        return is_upgrade || std::ranges::count(keyring.settings, line) > 0;
+    });
+}
+
+base::Status MasterHost::configure_service(const std::string& data) const {
+    TRY_VOID(drop_shadowed_settings());
+    TRY_VOID(check_config(config_file(), data));
+    if (!has_systemd()) return {};
+    // Replacing the unit of other programs disables the service; start() enables it again.
+    if (has_own_unit()) TRY_VOID(write_unit(server_program()));
+    TRY_VOID(write_drop_in());
+    return run_in_shell("systemctl daemon-reload");
+}
+
+bool MasterHost::runs() const {
+    if (!has_systemd()) return daemon().pid() != 0;
+    // It is activating until the API server is ready.
+    return bool(run_in_shell("systemctl is-active " + unit() + " | grep -qxE 'active|activating'"));
+}
+
+bool MasterHost::starts_at_boot(bool with_vip) const {
+    const auto is_enabled = [this](const char* suffix) {
+        std::error_code ignored;
+        return fs::is_symlink(fmt::format("{}multi-user.target.wants/{}{}", kUnits, unit(), suffix),
+                              ignored);
+    };
+    return !has_systemd() || (is_enabled(".service") && (!with_vip || is_enabled("-vip.service")));
+}
+
+base::Status MasterHost::restart() const {
+    // First: a member that could not start again keeps running.
+    TRY_VOID(configure_service(kRunningDatastore));
+    TRY_VOID(check_listen_address());
+    if (!has_systemd() || (!has_own_unit() && fs::exists(unit_file()))) {
+        TRY_VOID(stop());
+        return start();
+    }
+    // Whether it starts with the host stays as it is.
+    TRY_VOID(run_in_shell("systemctl stop " + unit()));
+    return run_in_shell("systemctl start --no-block " + unit());
+}
+
+base::Status MasterHost::restart_with(const std::string& config) const {
+    TRY_VOID(has_systemd() ? run_in_shell("systemctl stop " + unit()) : stop());
+    TRY_VOID(base::write_file_atomic(config_file(), config, 0600));
+    if (has_systemd()) return run_in_shell("systemctl start --no-block " + unit());
+    return daemon().start({server_program(), "server", "--config", config_file()});
+}
+
+base::Status MasterHost::set_vip_service(bool is_wanted) const {
+    const std::string coxctl = fs::path(server_program()).replace_filename("coxctl");
+    if (is_wanted) TRY_VOID(base::make_directories(vip_directory(*this), 0700));
+    if (has_systemd()) {
+        const std::string name = unit() + "-vip.service", file = kUnits + name;
+        if (is_wanted) {
+            TRY_VOID(base::write_file_atomic(
+                file, vip_unit(coxctl, options_.directory, vip_directory(*this))));
+            return run_in_shell("systemctl enable --quiet --now " + name);
+        }
+        if (::access(file.c_str(), F_OK) != 0) return {};
+        TRY_VOID(run_in_shell("systemctl disable --quiet --now " + name));
+        return ::unlink(file.c_str()) == 0 ? base::Status() : base::errno_error(errno, file);
+    }
+    const Daemon service("coxctl vip", vip_directory(*this));
+    if (!is_wanted) {
+        TRY_VOID(service.stop(SIGTERM));
+        return release_vip(*this);
+    }
+    if (service.pid() != 0) return {};
+    return service.start({coxctl, "vip", "--dir", options_.directory});
+}
+
+base::Status MasterHost::start() const {
+    TRY_VOID(start_server());
+    TRY(const std::string text, base::read_file(config_file()));
+    TRY(const Settings config, parse_settings(text, config_file()));
+    return set_vip_service(!is_standby() && !config.text("vip").empty());
+}
+
+base::Status MasterHost::start_server() const {
+    if (!has_systemd() && daemon().pid() != 0) return {};
+    if (has_systemd() && !has_own_unit()) TRY_VOID(write_unit(server_program()));
+    TRY_VOID(configure_service());
+    if (!has_systemd())
+        return daemon().start({server_program(), "server", "--config", config_file()});
+    // Readiness may depend on what the caller does next, such as announcing a new address.
+    return run_in_shell("systemctl enable --quiet --now --no-block " + unit());
+}
+
+base::Status MasterHost::stop() const {
+    if (has_systemd()) return run_in_shell("systemctl disable --quiet --now " + unit());
+    TRY(const bool ran, daemon().stop(SIGTERM));
+    (void)ran;
+    return {};
+}
+
+base::Result<std::string> MasterHost::recent_log() const {
+    base::Program::Options reader{{"tail", "-n", "5000", daemon().log()}};
+    if (has_systemd()) reader.command = {"journalctl", "-n", "5000", "--unit", unit()};
+    TRY(const auto program, base::Program::start(std::move(reader)));
+    std::string text;
+    char buffer[4096];
+    for (ssize_t size = 0; (size = ::read(program->output(), buffer, sizeof buffer)) > 0;)
+        text.append(buffer, std::size_t(size));
+    TRY_VOID(program->wait());
+    return text;
+}
+
+std::string MasterHost::last_words() const {
+    if (has_systemd()) return "see journalctl -u " + unit() + " for the cause";
+    const auto log = base::read_file(daemon().log());
+    if (!log) return "there is no log file";
+    constexpr int kLines = 3;
+    std::string_view text = *log;
+    std::string out;
+    for (int i = 0; i < kLines && !text.empty(); ++i) {
+        while (text.ends_with('\n'))
+            text.remove_suffix(1);
+        const auto begin = text.rfind('\n') + 1;  // 0: there is only one line
+        out = std::string(text.substr(begin)) + (out.empty() ? "" : "\n  ") + out;
+        text = text.substr(0, begin);
+    }
+    return "\n  " + out;
+}
+
+base::Status MasterHost::wait_ready(base::Millis timeout) const {
+    // A first start creates about 250 objects, one after the other.
+    constexpr int kFsyncs = 400;
+    const auto began = std::chrono::steady_clock::now();
+    (void)base::sync_directory(state());
+    const auto until = began + timeout + kFsyncs * (std::chrono::steady_clock::now() - began);
+    // A standby has no API, and its store is never ready for clients.
+    const std::string health = is_standby() ? client_url() + "/livez" : api_url() + "/readyz";
+    for (;;) {
+        const auto ready =
+            http_call(health, is_standby() ? tls().client() : api_tls(), kCallTimeout);
+        if (ready && ready->status == 200) return {};
+        if (!has_systemd() && daemon().pid() == 0)
+            return base::unavailable("the control plane exited: " + last_words());
+        if (std::chrono::steady_clock::now() > until)
+            return base::unavailable(fmt::format(
+                "the control plane is not ready: {}; {}",
+                ready ? std::string(ready->text()) : ready.error().message, last_words()));
+        std::this_thread::sleep_for(base::Millis(50));
+    }
+}
+
+}  // namespace tools

@@ -1,0 +1,47 @@
+#pragma once
+// What the control plane publishes for Coxswain's own workers, if the setting pod-network is set:
+// one ConfigMap that they follow, their permissions, and the default StorageClass. Blocking; any
+// thread.
+
+#include <boost/describe/class.hpp>
+
+#include "hosts/node/host_api.h"
+
+namespace tools {
+
+inline constexpr const char* kFlannel = "flannel";
+
+struct ClusterProfile {
+    std::string pod_network;
+    std::string pod_cidr;
+    std::string service_cidr;
+    std::string dns_address;
+    std::string domain = "cluster.local";
+    int minor = 0;                     // of the Kubernetes version
+    std::vector<std::string> servers;  // each member's API, as HOST:PORT
+    std::string ca;                    // PEM; verifies the API server, also as a client
+    std::string issuer;                // the name of the CA that signs the nodes' certificates
+
+    // Whether the workers provide the pod network and DNS, instead of pods.
+    bool is_built_in() const { return pod_network == kFlannel; }
+    // Root puts these values into commands and files. InvalidArgument names the setting.
+    base::Status check() const;
+    bool operator==(const ClusterProfile&) const = default;
+};
+BOOST_DESCRIBE_STRUCT(ClusterProfile, (),
+                      (pod_network, pod_cidr, service_cidr, dns_address, domain, minor, servers, ca,
+                       issuer))
+
+// The part that follows from a config.yaml. Without pod-network, the error says how to set it.
+// Pure.
+base::Result<ClusterProfile> profile_of(const Spec& settings);
+base::Result<ClusterProfile> parse_profile(const std::string& text);
+base::Result<ClusterProfile> fetch_profile(const ApiEndpoint& api);
+
+// Brings the objects up to date. It creates the StorageClass only once, so that it can be deleted.
+base::Status publish_profile(const MasterHost& host);
+
+// Creates a bootstrap token for any number of workers, and returns the command that uses it.
+base::Result<std::string> make_worker_join_line(const MasterHost& host, std::chrono::seconds life);
+
+}  // namespace tools

@@ -1,0 +1,7 @@
+# The Kubernetes objects that the control plane publishes.
+sources += files(
+  'addons.cc',
+  'cluster_profile.cc',
+  'derived_objects.cc',
+  'node_token.cc',
+)

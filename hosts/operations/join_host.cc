@@ -1,0 +1,324 @@
+#include "hosts/operations/join_host.h"
+
+#include <fmt/format.h>
+#include <unistd.h>
+
+#include <cmath>
+#include <ctime>
+#include <thread>
+
+#include "base/file.h"
+#include "hosts/keys/join.h"
+#include "hosts/node/cluster_lock.h"
+#include "hosts/node/config_check.h"
+#include "hosts/node/host_api.h"
+#include "hosts/node/host_store.h"
+#include "hosts/system/http_call.h"
+#include "hosts/system/own_address.h"
+#include "hosts/system/progress.h"
+#include "hosts/operations/standby.h"
+#include "hosts/balancer/vip.h"
+#include "kvstore/errors.h"
+#include "kvstore/proto/rpc.pb.h"
+
+namespace tools {
+
+namespace pb = etcdserverpb;
+
+namespace {
+
+constexpr base::Millis kReadyTimeout{60'000};
+constexpr base::Millis kCallTimeout{10'000};
+constexpr base::Millis kOthersJoin{5000};
+constexpr std::chrono::minutes kOperationTime{10};
+// Certificates hold from five minutes before they were made.
+constexpr std::int64_t kMostClockSeconds = 120;
+
+// The cluster's authority, whose digest is --ca-hash. Nobody else is believed.
+base::Result<std::string> find_authority(const std::string& api, const std::string& ca_hash) {
+    net::ClientTls anybody;
+    anybody.skip_verify = true;
+    auto answer = http_call(api + std::string(hosts::kAuthorityPath), anybody, kCallTimeout);
+    if (!answer) return answer.error().with_context(api);
+    if (answer->status != 200)
+        return base::unavailable(
+            fmt::format("{} is not a control-plane node created by coxctl init or join: {}", api,
+                        answer->text()));
+    TRY(const auto told, hosts::decode_authority(answer->text()));
+    const std::int64_t ahead = std::time(nullptr) - told.time;
+    if (std::abs(ahead) > kMostClockSeconds)
+        return base::Error(
+            base::Code::kFailedPrecondition,
+            fmt::format(
+                "this host's clock is {} minutes {} the cluster's; correct it and try again",
+                std::abs(ahead) / 60, ahead > 0 ? "ahead of" : "behind"));
+    constexpr std::string_view kEnd = "-----END CERTIFICATE-----\n";
+    for (std::size_t at = 0; at < told.certificates.size();) {
+        const auto end = told.certificates.find(kEnd, at);
+        if (end == std::string::npos) break;
+        const std::string one = told.certificates.substr(at, end + kEnd.size() - at);
+        const auto digest = hosts::fingerprint(one);
+        if (digest && *digest == ca_hash) return one;
+        at = end + kEnd.size();
+    }
+    return base::Error(base::Code::kPermissionDenied,
+                       api +
+                           " presents a CA that does not match --ca-hash: it is a different "
+                           "cluster, or the connection is being intercepted");
+}
+
+// What this host asks with; the same when it asks again.
+base::Result<net::CertificateRequest> own_request(const MasterHost& host) {
+    const std::string file = host.files().path(kJoining);
+    net::CertificateRequest out;
+    if (auto before = base::read_file(file)) {
+        const auto at = before->find("-----BEGIN CERTIFICATE REQUEST");
+        if (at != std::string::npos) {
+            out.key = before->substr(0, at);
+            out.request = before->substr(at);
+            return out;
+        }
+    }
+    TRY(out, net::make_request(host.name()));
+    TRY_VOID(base::make_directories(host.files().directory(), 0700));
+    TRY_VOID(base::write_file_atomic(file, out.key + out.request, 0600));
+    return out;
+}
+
+base::Result<hosts::JoinAnswer> ask(const MasterHost& host, const std::string& api,
+                                    const std::string& token, const std::string& authority,
+                                    const net::CertificateRequest& own) {
+    hosts::JoinRequest request;
+    request.token = token;
+    request.name = host.name();
+    request.addresses = {host.address()};
+    request.request = own.request;
+    net::ClientTls tls;
+    tls.ca = net::PemSource::from_text(authority);
+    const auto send = [&] {
+        return http_call(api + std::string(hosts::kJoinPath), tls, kCallTimeout,
+                         hosts::encode(request));
+    };
+    // Just after a CA rotation, the listener presents its previous certificate until it reloads.
+    const auto deadline = std::chrono::steady_clock::now() + std::chrono::seconds(5);
+    auto sent = send();
+    while (!sent && !net::maybe_processed(sent.error()) &&
+           std::chrono::steady_clock::now() < deadline) {
+        std::this_thread::sleep_for(base::Millis(250));
+        sent = send();
+    }
+    if (!sent) return sent.error();
+    const net::Response& answer = *sent;
+    if (answer.status != 200)
+        return base::Error(base::Code::kPermissionDenied, std::string(answer.text()));
+    return hosts::decode_join_answer(answer.text());
+}
+
+// The wildcard address on which the API server of the node at `client_url` listens, or "". A VIP
+// that moves between the nodes, as with kube-vip, needs the same on all of them.
+base::Result<std::string> api_wildcard_of(const MasterHost& host, const std::string& client_url) {
+    const auto other = call_node(host, {client_url, client_url}, "config-read");
+    if (!other && other.error().code == base::Code::kUnimplemented) return "";
+    if (!other) return other.error();
+    TRY(const Spec settings, parse_spec(string_at(*other, "/config"), client_url + ": config.yaml"));
+    TRY(const auto api, net::Endpoint::parse(setting_of(settings, "listen-api")));
+    return is_everywhere(api.host) ? api.host : "";
+}
+
+base::Status write_files(MasterHost& host, const hosts::JoinAnswer& answer,
+                         const std::string& key, bool standby) {
+    TRY(const hosts::Keyring keyring, hosts::open_keyring(answer.keyring, answer.cluster_key));
+    std::string how = "join:";
+    for (const auto& url : answer.stores)
+        how += "\n  - " + url;
+    how += standby ? "\nstandby: true\n" : "\n";
+    TRY_VOID(base::write_file_atomic(host.files().master(), key + answer.certificate, 0600));
+    TRY_VOID(host.write(keyring, answer.cluster_key, how));
+    TRY(const Spec settings, host.settings());
+    TRY_VOID(check_vip(settings));
+    // With the credentials that it has just written.
+    TRY(const std::string wildcard, api_wildcard_of(host, answer.stores.front()));
+    if (wildcard.empty()) return {};
+    TRY(const auto api, net::Endpoint::parse(host.api_url()));
+    if (!can_listen(wildcard, api.port)) {
+        say("port {} is in use on another address of this host, so the API server listens only on "
+            "{}, unlike the other node's",
+            api.port, api.host);
+        return {};
+    }
+    host.set_api_wildcard(wildcard);
+    return host.write(keyring, answer.cluster_key, how);
+}
+
+const pb::Member* find_member(const pb::MemberListResponse& list, const std::string& name) {
+    for (const auto& m : list.members())
+        if (m.name() == name) return &m;
+    return nullptr;
+}
+
+bool is_running(const MasterHost& host, const pb::Member& member) {
+    if (member.clienturls().empty()) return false;
+    const auto target = host_target(host, {member.clienturls(0)});
+    return target && http_call(member.clienturls(0) + "/livez", target->tls, base::Millis(2000));
+}
+
+// Others may join at the same time: one member that is not ready yet is enough at a time.
+bool may_be_added_later(const base::Error& error) {
+    return error.code == base::Code::kUnavailable || error.code == base::Code::kDeadlineExceeded ||
+           kvstore::errors::is(error, kvstore::errors::unhealthy());
+}
+
+// Makes room for this host in the store, in the place of the one that it replaces. Answers the
+// member's id.
+base::Result<std::uint64_t> add_member(const MasterHost& host, const JoinOptions& options,
+                                       const Target& store) {
+    TRY(const auto list, members_of(store));
+    if (!options.replaces.empty()) {
+        const auto* old = find_member(list, options.replaces);
+        if (old == nullptr)
+            return base::invalid_argument("--replace " + options.replaces +
+                                          ": the cluster has no such member");
+        if (!options.force && is_running(host, *old))
+            return base::Error(
+                base::Code::kFailedPrecondition,
+                fmt::format("--replace {0}: that member is running. Run coxctl leave on {0} and "
+                            "join without --replace, or add --force",
+                            options.replaces));
+        TRY_VOID(remove_member(store, old->id()));
+        say("removed {} from the cluster", options.replaces);
+    } else if (const auto* other = find_member(list, host.name())) {
+        if (other->peerurls_size() == 1 && other->peerurls(0) == host.peer_url())
+            return other->id();
+        return base::Error(base::Code::kFailedPrecondition,
+                           fmt::format("the cluster already has a member named {0}; choose another "
+                                       "--name, or replace that member with --replace {0}",
+                                       host.name()));
+    }
+    pb::MemberAddRequest request;
+    request.add_peerurls(host.peer_url());
+    request.set_islearner(options.standby);
+    const auto until = std::chrono::steady_clock::now() + kReadyTimeout;
+    for (;;) {
+        const auto added =
+            call_at<pb::MemberAddResponse>(store, "/etcdserverpb.Cluster/MemberAdd", request);
+        if (added) return added->member().id();
+        // A call that was answered too late may have been carried out.
+        if (kvstore::errors::is(added.error(), kvstore::errors::peer_url_exists())) {
+            TRY(const auto now, members_of(store));
+            for (const auto& m : now.members())
+                if (m.peerurls_size() > 0 && m.peerurls(0) == host.peer_url()) return m.id();
+        }
+        const bool is_full =
+            kvstore::errors::is(added.error(), kvstore::errors::too_many_learners());
+        // A master that joins is one without a vote, for a moment.
+        if (is_full && std::chrono::steady_clock::now() > until - kReadyTimeout + kOthersJoin)
+            return added.error().with_context(
+                "the cluster already has the maximum number of learners and standbys "
+                "(--max-learners)");
+        if ((!is_full && !may_be_added_later(added.error())) ||
+            std::chrono::steady_clock::now() > until)
+            return added.error().with_context("the cluster cannot add a member now");
+        std::this_thread::sleep_for(base::Millis(300));
+    }
+}
+
+// An operation plans with the members that it finds, and would leave this one with revoked keys or
+// replaced data. Null if the datastore is full: no operation can begin then.
+base::Result<std::unique_ptr<ClusterLock>> lock_for_join(const MasterHost& host,
+                                                         const Target& store) {
+    const auto deadline = std::chrono::steady_clock::now() + kOperationTime;
+    for (;;) {
+        auto lock = ClusterLock::acquire(host, "coxctl join", &store);
+        if (lock || std::chrono::steady_clock::now() > deadline) return lock;
+        if (lock.error().code == base::Code::kResourceExhausted) return {nullptr};
+        if (lock.error().code != base::Code::kAborted) return lock;
+        say("{}. If you interrupt this join, run coxctl leave --force here", lock.error().message);
+    }
+}
+
+// To the cluster: by its name, and with a vote unless it is a standby.
+base::Status wait_until_known(const MasterHost& host, const Target& store, std::uint64_t id) {
+    const bool standby = host.is_standby();
+    const auto until = std::chrono::steady_clock::now() + kReadyTimeout;
+    for (;;) {
+        const auto list = members_of(store);
+        if (list)
+            for (const auto& m : list->members())
+                if (m.id() == id && (standby || !m.islearner()) && !m.name().empty()) return {};
+        // It returns the end of the log.
+        if (!has_systemd() && !host.runs()) return host.wait_ready(base::Millis(0));
+        if (std::chrono::steady_clock::now() > until)
+            return base::unavailable(
+                "this node is running but is still a learner; check coxctl member list for its "
+                "promotion");
+        std::this_thread::sleep_for(base::Millis(100));
+    }
+}
+
+base::Result<std::string> api_of(const std::string& text) {
+    const std::string url = text.starts_with("https://") ? text : "https://" + text;
+    TRY(net::Endpoint endpoint, net::Endpoint::parse(url));
+    const bool has_port =
+        url.find(':', url.rfind(']') == url.npos ? 8 : url.rfind(']')) != url.npos;
+    if (!has_port) endpoint.port = 6443;
+    return "https://" + endpoint.to_string();
+}
+
+void describe(const MasterHost& host, const JoinOptions& options, const std::string& api) {
+    fmt::print(
+        "fetch a certificate and the cluster's keys from {} into {}\n"
+        "write {}\n"
+        "add {} to the datastore{}{}\n"
+        "{}\n",
+        api, host.files().directory(), host.config_file(), host.peer_url(),
+        options.standby ? " as a learner" : "",
+        options.replaces.empty() ? "" : ", replacing " + options.replaces, host.describe_start());
+}
+
+}  // namespace
+
+base::Result<ApiEndpoint> verify_cluster(const JoinOptions& options) {
+    ApiEndpoint out;
+    TRY(out.url, api_of(options.api));
+    TRY(out.tls.ca.pem, find_authority(out.url, options.ca_hash));
+    return out;
+}
+
+base::Status join_host(const JoinOptions& options) {
+    TRY(const std::string api, api_of(options.api));
+    HostOptions wanted = options.host;
+    if (options.standby) wanted.follows.emplace();
+    TRY(MasterHost host, MasterHost::plan(std::move(wanted), {}, api));
+    TRY(const std::string authority, find_authority(api, options.ca_hash));
+    say("{} at {} {} the cluster at {}", host.name(), host.address(),
+        options.standby ? "is becoming a standby of" : "is joining", api);
+    if (options.dry_run) return describe(host, options, api), base::Status();
+    TRY(const net::CertificateRequest own, own_request(host));
+    TRY(const hosts::JoinAnswer answer, ask(host, api, options.token, authority, own));
+    auto done = write_files(host, answer, own.key, options.standby);
+    // Before the member is added: the cluster's settings may name files that this host lacks.
+    if (done) done = check_config(host.config_file());
+    if (done && options.check) done = options.check(host, {api, host.api_tls()});
+    if (!done) return (void)host.forget(), done;
+    TRY(const Target store, host_target(host, answer.stores));
+    auto lock = lock_for_join(host, store);
+    // The keys may have been revoked meanwhile.
+    const auto keys = lock ? stored_keyring(host, answer.stores, store.timeout) : lock.error();
+    const auto id = keys ? add_member(host, options, store)
+                         : keys.error().with_context(
+                               "this host has not joined (after coxctl revoke, use a new token)");
+    if (!id) {
+        lock = nullptr;  // while this host has its certificates
+        return (void)host.forget(), id.error();
+    }
+    TRY_VOID(host.start());
+    TRY_VOID(wait_until_known(host, store, *id));
+    // As its files have it now, which tell where the masters are.
+    TRY(const MasterHost made, MasterHost::open(host.files().directory()));
+    TRY_VOID(options.standby ? wait_until_it_follows(made, kReadyTimeout)
+                             : made.wait_ready(kReadyTimeout));
+    ::unlink(host.files().path(kJoining).c_str());
+    return {};
+}
+
+}  // namespace tools

@@ -1,0 +1,17 @@
+# The commands that change a cluster.
+sources += files(
+  'credentials.cc',
+  'join_host.cc',
+  'kubernetes_upgrade.cc',
+  'plan.cc',
+  'recovery.cc',
+  'remote_snapshots.cc',
+  'restore_in_place.cc',
+  'revocation.cc',
+  'rollout.cc',
+  'runbook.cc',
+  'secrets.cc',
+  'separate_hosts.cc',
+  'standby.cc',
+  'upgrade.cc',
+)

@@ -1,0 +1,235 @@
+#include "hosts/operations/plan.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <set>
+#include <sstream>
+
+#include "hosts/settings/setting_classes.h"
+#include "hosts/system/described_json.h"
+
+namespace tools {
+
+namespace json = boost::json;
+
+namespace {
+
+constexpr const char* kEncryptionKey = "encryption-provider-config";
+
+base::Result<NodePlan> plan_node(const PlanInput& in, const RolloutRecord& record,
+                                 const NodeInput& node) {
+    const auto& [report, files] = node;
+    const NodePaths paths{files.directory, files.state, in.is_adopted};
+    NodePlan out{.before = files.config,
+                 .committed = resolve_spec(in.stored.spec, paths),
+                 .specified = resolve_spec(record.to, paths),
+                 .overrides = files.overrides};
+    std::vector<Spec> bases = files.bases;
+    if (bases.empty()) {  // an earlier release
+        bases = {out.committed};
+        if (!in.stored.rollout.id.empty())
+            bases.push_back(resolve_spec(in.stored.rollout.to, paths));
+    }
+    // What an interrupted rollout has left on trial is not an override.
+    TRY(out.undone, converged(files.confirmed, bases, out.committed));
+    TRY(const Spec own, parse_spec(files.confirmed, "config.yaml"));
+    Spec reset = out.specified;
+    for (const auto& key : differing_keys(own, out.specified))
+        if (record.resets_overrides && !may_differ(key) &&
+            (key != kEncryptionKey || setting_of(record.to, key).starts_with(kSpecFiles)))
+            copy_setting(own, key, &reset);
+    bases.push_back(reset);
+    TRY(out.after, converged(files.confirmed, bases, out.specified));
+
+    if (std::ranges::count(report.edited, kEncryptionKey) > 0)
+        return base::invalid_argument(
+            fmt::format("{} was edited in config.yaml; run coxctl restart there", kEncryptionKey));
+    TRY(const Spec before, parse_spec(out.before, "config.yaml"));
+    TRY(const Spec after, parse_spec(out.after, "config.yaml"));
+    out.changes_encryption =
+        !agree_on(after, own, kEncryptionKey) || !agree_on(after, before, kEncryptionKey);
+    out.needs_restart = record.restarts_all || out.after != out.before || !report.edited.empty() ||
+                        report.trial.active;
+    return out;
+}
+
+base::Status plan_release(const PlanInput& in, Spec* to) {
+    const Spec& from = in.stored.spec;
+    TRY(const api::Release current, release_of(from));
+    // A file without the key must not take the cluster to the default version.
+    if (!to->contains(kReleaseKey)) copy_setting(from, kReleaseKey, to);
+    TRY(const api::Release specified, release_of(*to));
+    if (specified != current && specified != in.release)
+        return base::invalid_argument(
+            fmt::format("{} must stay {}; only coxctl upgrade --kubernetes changes it", kReleaseKey,
+                        current.text()));
+    const api::Release wanted = in.release.value_or(current), next{current.minor + 1};
+    if (wanted < current || wanted > next)
+        return base::invalid_argument(
+            fmt::format("--kubernetes: the cluster is at {}, {}", current.text(),
+                        wanted < current ? "and its version cannot be lowered"
+                                         : "so upgrade it to " + next.text() + " first"));
+    if (wanted == next) (*to)[kReleaseKey] = {next.text()};
+    return {};
+}
+
+// No override takes a node to another Kubernetes version.
+base::Status check_node_releases(const PlanInput& in, RolloutPlan* plan) {
+    TRY(const api::Release wanted, release_of(plan->record.to));
+    for (const auto& [name, one] : plan->nodes) {
+        TRY(const auto running, api::parse_release(in.nodes.at(name).report.setting(kReleaseKey)));
+        if (running > wanted)
+            plan->hazards.push_back(fmt::format(
+                "{0} already runs Kubernetes {1}, and {2} may ignore objects that it has stored. "
+                "Finish with coxctl upgrade --kubernetes {1}.",
+                name, running.text(), wanted.text()));
+        TRY(const Spec after, parse_spec(one.after, name));
+        TRY(const api::Release next, release_of(after));
+        if (next != wanted)
+            return base::invalid_argument(
+                fmt::format("{} has Kubernetes {} in its config.yaml; run coxctl config apply "
+                            "--reset-overrides",
+                            name, next.text()));
+    }
+    return {};
+}
+
+// Each node compares only its own two files, so the new one must be the same on all.
+base::Status check_encryption_plan(const RolloutPlan& plan) {
+    if (std::ranges::none_of(plan.nodes, [](auto& n) { return n.second.changes_encryption; }) &&
+        agree_on(plan.from, plan.record.to, kEncryptionKey))
+        return {};
+    if (const auto file = setting_of(plan.record.to, kEncryptionKey);
+        !file.empty() && !file.starts_with(kSpecFiles))
+        return base::invalid_argument(fmt::format(
+            "{} cannot be rolled out unless it names a file in $FILES", kEncryptionKey));
+    for (const auto& [name, one] : plan.nodes) {
+        TRY(const Spec after, parse_spec(one.after, name));
+        if (!agree_on(after, one.specified, kEncryptionKey))
+            return base::invalid_argument(
+                fmt::format("{} overrides {}; use a file in $FILES, with --reset-overrides", name,
+                            kEncryptionKey));
+    }
+    return {};
+}
+
+// Any file may hold secrets, unless only these settings name it.
+bool is_public_file(const Spec& spec, const std::string& file) {
+    constexpr std::string_view kKeys[] = {"audit-policy-file", "authentication-config",
+                                          "authorization-config"};
+    bool is_named = false;
+    for (const auto& [key, values] : spec) {
+        if (std::ranges::count(values, file) == 0) continue;
+        if (std::ranges::count(kKeys, key) == 0) return false;
+        is_named = true;
+    }
+    return is_named;
+}
+
+// Adds the lines of the file in `own` that the one in `other` lacks.
+void add_own_lines(char sign, const Spec& own, const Spec& other, const std::string& file,
+                   json::array* out) {
+    std::istringstream ours(setting_of(own, file)), theirs(setting_of(other, file));
+    std::multiset<std::string> shared;
+    for (std::string line; std::getline(theirs, line);)
+        shared.insert(line);
+    const bool is_public = is_public_file(own, file);
+    std::string line;
+    for (int number = 1; std::getline(ours, line); ++number)
+        if (shared.extract(line).empty())
+            out->emplace_back(
+                fmt::format("{} line {}: {}", sign, number, is_public ? line : "CLASSIFIED"));
+}
+
+}  // namespace
+
+base::Result<RolloutPlan> plan_rollout(const PlanInput& in) {
+    const StoredSpec& stored = in.stored;
+    RolloutPlan plan{.from = stored.spec, .record = in.wanted, .absent = in.absent};
+    Spec& to = plan.record.to;
+    TRY_VOID(plan_release(in, &to));
+    if (!stored.rollout.id.empty()) {
+        // The nodes keep what the interrupted one gave them until it is their turn.
+        plan.record.id = stored.rollout.id;
+        if ((in.wanted.restarts_all || in.release) && stored.rollout.to != to)
+            return base::invalid_argument(
+                stored.rollout.command +
+                " has not finished; run coxctl rollout resume or coxctl rollout undo first");
+    }
+    // Those of a recorded rollout were accepted when it began.
+    if (stored.rollout.id.empty() || stored.rollout.to != to)
+        plan.hazards = setting_hazards(plan.from, to, in.database_bytes);
+    if (in.base_version != 0 && in.base_version != stored.version && to != plan.from &&
+        in.wanted.source != stored.source)
+        plan.hazards.push_back(fmt::format(
+            "The file is based on version {} of the specification, and would overwrite version {} "
+            "from {:?}. Repeat your edit on the output of coxctl config get.",
+            in.base_version, stored.version, stored.source));
+    for (const auto& [name, node] : in.nodes) {
+        auto one = plan_node(in, plan.record, node);
+        if (!one) return one.error().with_context(name);
+        plan.nodes[name] = std::move(*one);
+        // The absent ones probably run the same release.
+        if (node.files.bases.empty() && !in.absent.empty() && to != plan.from)
+            plan.hazards.push_back(
+                fmt::format("{} runs a release that does not catch up with a change that it has "
+                            "missed, and so may {}. Start all members first.",
+                            name, fmt::join(in.absent, ", ")));
+    }
+    TRY_VOID(check_encryption_plan(plan));
+    if (!in.wanted.command.empty()) TRY_VOID(check_node_releases(in, &plan));
+    return plan;
+}
+
+base::Result<std::string> rolled_back(const NodePlan& plan, const NodeConfig& now) {
+    if (now.config == plan.after) return plan.undone;
+    return converged(now.config, now.bases, plan.committed);
+}
+
+base::Result<std::string> plan_text(const RolloutPlan& plan, bool as_json) {
+    std::string text;
+    const auto section = [&](const std::string& title, const Spec& from, const Spec& to) {
+        json::array changes;
+        for (const auto& key : differing_keys(from, to)) {
+            if (is_per_host(key)) continue;
+            if (changes.empty()) text += title + ":\n";
+            const std::string was = show_setting(from, key), is = show_setting(to, key);
+            text += fmt::format("  {}: {} -> {}\n", key, was, is);
+            changes.push_back(json::object{{"key", key}, {"from", was}, {"to", is}});
+            if (!key.starts_with(kSpecFiles) || !from.contains(key) || !to.contains(key)) continue;
+            json::array& lines = changes.back().as_object()["lines"].emplace_array();
+            add_own_lines('-', from, to, key, &lines);
+            add_own_lines('+', to, from, key, &lines);
+            for (const auto& line : lines)
+                text += "    " + std::string(line.as_string()) + "\n";
+        }
+        return changes;
+    };
+    const json::array changes = section("Changes to the specification", plan.from, plan.record.to);
+    json::object nodes;
+    for (const auto& [name, one] : plan.nodes) {
+        TRY(const Spec before, parse_spec(one.before, name));
+        TRY(const Spec after, parse_spec(one.after, name));
+        Spec effective = one.overrides;
+        effective.insert(after.begin(), after.end());
+        nodes[name] = json::object{
+            {"changes", section("Changes on " + name, before, after)},
+            {"overrides", section("Overrides that stay on " + name, one.specified, effective)},
+            {"needsRestart", one.needs_restart}};
+        if (one.needs_restart && one.before == one.after)
+            text += name + " needs a restart to apply or confirm its config.yaml.\n";
+    }
+    for (const auto& name : plan.absent)
+        text += name +
+                " is unavailable. It catches up before it serves again, if its release has coxctl "
+                "rollout.\n";
+    if (!as_json) return text.empty() ? "All nodes follow the specification.\n" : text;
+    return json::serialize(json::object{{"changes", changes},
+                                        {"nodes", nodes},
+                                        {"unavailable", json::value_from(plan.absent)},
+                                        {"hazards", json::value_from(plan.hazards)}}) +
+           "\n";
+}
+
+}  // namespace tools

@@ -1,0 +1,44 @@
+#pragma once
+// Disaster recovery: each function makes this host the first control-plane node of a new cluster,
+// starts it, and prints the join command for the others. The new cluster has a new ID and a higher
+// revision. If the data cannot be created, the host is left as it was. Blocking; main thread.
+
+#include <string>
+
+#include "hosts/node/master_host.h"
+
+namespace kvstore {
+struct SnapshotSummary;
+}
+
+namespace tools {
+
+struct RecoveryOptions {
+    HostOptions host;
+    bool force = false;       // proceed even if the old cluster has quorum
+    std::string file;         // restore: the snapshot
+    std::string cluster_key;  // restore: the path of cluster.key, or its contents
+    int masters = 3;          // planned number of control-plane nodes
+    bool dry_run = false;     // only check, and print the steps
+};
+
+// From this node's own data. FailedPrecondition while the old cluster has quorum.
+base::Status recover(const RecoveryOptions& flags);
+// The same for a standby. FailedPrecondition if this host is not one, or has never been in sync.
+base::Status promote(const RecoveryOptions& flags);
+// From a snapshot, on a host that has no node.
+base::Status restore(const RecoveryOptions& flags);
+
+// Only creates the data directory, for a cluster of this host alone.
+base::Status restore_data(const MasterHost& host, const std::string& snapshot);
+
+// Where to save the data now, before `change` replaces it or puts it at risk.
+std::string safety_snapshot_path(const MasterHost& host, std::string_view change);
+// Decodes RecoveryOptions::cluster_key.
+base::Result<std::string> given_key(std::string text);
+// The snapshot's sealed keyring. Any thread.
+base::Result<std::string> keyring_in(const std::string& path);
+// Checks the snapshot's checksum, and reads all its records. Any thread.
+base::Result<kvstore::SnapshotSummary> verify_snapshot(const std::string& path);
+
+}  // namespace tools

@@ -1,0 +1,190 @@
+#include "hosts/operations/secrets.h"
+
+#include <fmt/format.h>
+
+#include <boost/json.hpp>
+#include <future>
+
+#include "hosts/engine/joint_change.h"
+#include "hosts/node/host_store.h"
+#include "hosts/operations/separate_hosts.h"
+#include "hosts/system/http_call.h"
+#include "hosts/system/progress.h"
+#include "kvstore/proto/rpc.pb.h"
+
+namespace tools {
+namespace {
+
+// Blocking calls that share one connection.
+class StoreConnection {
+  public:
+    explicit StoreConnection(const Target& target) {
+        loop_.start();
+        loop_.run_and_wait([&] { channel_.emplace(loop_, target.channel()); });
+    }
+    ~StoreConnection() {
+        loop_.run_and_wait([this] { channel_.reset(); });
+    }
+    StoreConnection(const StoreConnection&) = delete;
+    StoreConnection& operator=(const StoreConnection&) = delete;
+
+    base::Result<std::string> call(const char* path, const std::string& request) {
+        std::promise<base::Result<std::string>> promise;
+        auto response = promise.get_future();
+        loop_.run_and_wait([&] {
+            channel_->call_async(path, request, base::Millis(15'000), {},
+                                 [done = std::move(promise)](base::Result<std::string> r) mutable {
+                                     done.set_value(std::move(r));
+                                 });
+        });
+        return response.get();
+    }
+
+  private:
+    base::Loop loop_{"secrets"};
+    std::optional<net::GrpcChannel> channel_;
+};
+
+// An earlier release would report encrypted Secrets as absent. Standbys count too.
+base::Status check_members_support_encryption(const Target& store) {
+    TRY(const auto list, members_of(store));
+    for (const auto& member : list.members()) {
+        const std::string name =
+            member.name().empty() ? fmt::format("{:x}", member.id()) : member.name();
+        base::Result<net::Response> page = base::unavailable("it has not started");
+        if (!member.clienturls().empty())
+            page = http_call(member.clienturls(0) + "/metrics", store.tls, store.timeout);
+        if (page && page->status != 200) page = base::unavailable(std::string(page->text()));
+        if (!page)
+            return base::unavailable(fmt::format(
+                "cannot check that member {} supports encryption at rest ({}); start or remove it",
+                name, page.error().message));
+        if (page->text().find(hosts::kSecretKeysMetric) == std::string_view::npos)
+            return base::Error(
+                base::Code::kFailedPrecondition,
+                "member " + name + " runs a release without encryption at rest; upgrade it first");
+    }
+    return {};
+}
+
+SecretsCluster secrets_cluster_at(const Target& store) {
+    SecretsCluster cluster;
+    cluster.call = [connection = std::make_shared<StoreConnection>(store)](
+                       const char* path, const std::string& request) {
+        return connection->call(path, request);
+    };
+    cluster.check_members = [store] { return check_members_support_encryption(store); };
+    cluster.report = [](const std::string& line) { say("{}", line); };
+    return cluster;
+}
+
+base::Result<SecretsCluster> open_secrets_cluster(const std::string& directory) {
+    TRY(const MasterHost host, MasterHost::open(directory));
+    TRY_VOID(host.check_not_standby());
+    TRY(const Target store, host_target(host));
+    SecretsCluster cluster = secrets_cluster_at(store);
+    TRY(cluster.cluster_key, host.files().cluster_key());
+    return cluster;
+}
+
+// An earlier release cannot start until the node's own file has the format of Mode::kOff.
+base::Status save_local_keyring(const std::string& directory) {
+    TRY(const MasterHost host, MasterHost::open(directory));
+    TRY(const hosts::Keyring local, host.files().open_keyring());
+    const auto check = [&local](hosts::Keyring* stored) -> base::Status {
+        // The file may have the last copy of a key, which the server is about to store again.
+        if (stored->secrets.merge(local.secrets) ||
+            stored->secrets.mode != hosts::SecretKeys::Mode::kOff)
+            return base::unavailable("the keyring has changed; run the command again");
+        return {};
+    };
+    TRY_VOID(change_keyring(host, check));
+    return {};
+}
+
+base::Status print_keys_and_counts(const SecretsCluster& cluster, const hosts::SecretKeys& keys,
+                                   bool json) {
+    using Mode = hosts::SecretKeys::Mode;
+    TRY(const auto counts, count_secrets(cluster));
+    const bool encrypts = keys.mode == Mode::kEncrypting;
+    const char* state = keys.mode == Mode::kOff ? "disabled" : "disabling";
+    if (encrypts) state = "enabled";
+    const std::string key = encrypts ? keys.keys.front().name : "";
+    if (json) {
+        const boost::json::object status{
+            {"encryption", state}, {"key", key}, {"secrets", boost::json::value_from(counts)}};
+        fmt::print("{}\n", boost::json::serialize(status));
+        return {};
+    }
+    fmt::print("encryption: {}\n", state);
+    if (encrypts) fmt::print("key: {}\n", key);
+    fmt::print("{:<36} {:>8}\n", "STORED AS", "SECRETS");
+    for (const auto& [storage, count] : counts)
+        fmt::print("{:<36} {:>8}\n", storage, count);
+    say("If --encryption-provider-config encrypts Secrets, writes use its provider instead of the "
+        "cluster's keys.");
+    return {};
+}
+
+}  // namespace
+
+base::Status run_secrets_change(const std::string& directory, SecretsChange change) {
+    TRY(const SecretsCluster cluster, open_secrets_cluster(directory));
+    TRY_VOID(change_secrets(cluster, change));
+    if (change != SecretsChange::kDisable) {
+        say("done: take a new snapshot, because earlier ones hold Secrets as they were stored "
+            "then");
+        return {};
+    }
+    TRY_VOID(save_local_keyring(directory));
+    say("done: the cluster's keys encrypt no Secret. Before a rollback, keep all members and "
+        "standbys running for five more seconds, so that they update their keyring files");
+    return {};
+}
+
+base::Status run_secrets_command(const std::string& directory, const std::string& verb,
+                                 const RollingOptions& options) {
+    TRY(const MasterHost host, MasterHost::open(directory));
+    TRY_VOID(host.check_not_standby());
+    const SecretsChange kind = verb == "disable"  ? SecretsChange::kDisable
+                               : verb == "rotate" ? SecretsChange::kRotate
+                                                  : SecretsChange::kEnable;
+    JointChange change{kSecretsCommand, std::vector{verb}};
+    change.plan = [&]() -> base::Result<std::string> {
+        TRY(const SecretsCluster cluster, open_secrets_cluster(directory));
+        TRY(const hosts::SecretKeys keys, read_secret_keys(cluster));
+        TRY_VOID(check_secrets_change(cluster, kind, keys.mode));
+        const bool keeps_key =
+            kind == SecretsChange::kEnable && keys.mode == hosts::SecretKeys::Mode::kEncrypting;
+        return fmt::format("store all Secrets {}\ncompact the history\n",
+                           kind == SecretsChange::kDisable ? "in plaintext"
+                           : keeps_key                     ? "with the current key"
+                                                           : "with a new key");
+    };
+    change.commit = [&] { return run_secrets_change(directory, kind); };
+    if (separate_role(directory).empty()) return run_joint_change(host, change, options);
+    // Separate members have no agents, and no other operation that the lock would keep out.
+    TRY(const std::string plan, change.plan());
+    if (!options.dry_run) return change.commit();
+    fmt::print("{}", plan);
+    return {};
+}
+
+base::Status print_secrets_status(const std::string& directory, bool json) {
+    TRY(const SecretsCluster cluster, open_secrets_cluster(directory));
+    TRY(const hosts::SecretKeys keys, read_secret_keys(cluster));
+    return print_keys_and_counts(cluster, keys, json);
+}
+
+base::Status print_secrets_status(const Target& store, bool json) {
+    return print_keys_and_counts(secrets_cluster_at(store), hosts::SecretKeys(), json);
+}
+
+base::Status print_secrets_configuration(const std::string& directory) {
+    TRY(const SecretsCluster cluster, open_secrets_cluster(directory));
+    TRY(const hosts::SecretKeys keys, read_secret_keys(cluster));
+    fmt::print("{}", keys.configuration());
+    return {};
+}
+
+}  // namespace tools

@@ -1,0 +1,10 @@
+# Processes, systemd, sockets and files of this host.
+sources += files(
+  'child_process.cc',
+  'daemon.cc',
+  'http_call.cc',
+  'network_probes.cc',
+  'own_address.cc',
+  'remove_tree.cc',
+  'systemd_notify.cc',
+)

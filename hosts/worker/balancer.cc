@@ -1,0 +1,193 @@
+#include "hosts/worker/balancer.h"
+
+#include <algorithm>
+#include <boost/asio/ip/tcp.hpp>
+#include <boost/asio/redirect_error.hpp>
+#include <boost/asio/write.hpp>
+#include <map>
+
+#include "base/blocking.h"
+#include "base/random.h"
+#include "hosts/system/progress.h"
+#include "net/client.h"
+#include "net/resolver.h"
+
+namespace tools {
+
+namespace asio = boost::asio;
+using asio::ip::tcp;
+
+namespace {
+
+constexpr base::Millis kCheckInterval{2000}, kCheckTimeout{3000};
+constexpr int kFailuresToClose = 2;
+
+struct Link {
+    tcp::socket client, server;
+
+    explicit Link(asio::io_context& context) : client(context), server(context) {}
+    // Also ends a connect(), and the other direction.
+    void close() {
+        for (tcp::socket* socket : {&client, &server})
+            ::shutdown(socket->native_handle(), SHUT_RDWR);
+    }
+};
+
+struct Backend {
+    net::Endpoint endpoint;
+    std::optional<tcp::endpoint> address;
+    bool is_member = true;
+    bool is_ready = false;
+    int failures = 0;  // consecutive
+    std::vector<std::weak_ptr<Link>> links;
+
+    void close_links() {
+        for (const auto& weak : std::exchange(links, {}))
+            if (const auto link = weak.lock()) link->close();
+    }
+};
+
+base::Awaitable<void> copy_bytes(std::shared_ptr<Link> link, tcp::socket* from, tcp::socket* to) {
+    const int on = 1;
+    ::setsockopt(to->native_handle(), IPPROTO_TCP, TCP_NODELAY, &on, sizeof on);
+    std::string buffer(16 << 10, '\0');
+    boost::system::error_code ec;
+    for (auto token = asio::redirect_error(asio::use_awaitable, ec); !ec;) {
+        const std::size_t size = co_await from->async_read_some(asio::buffer(buffer), token);
+        if (!ec) co_await asio::async_write(*to, asio::buffer(buffer.data(), size), token);
+    }
+    link->close();
+}
+
+class Balancer final : public LoopbackBalancer {
+  public:
+    // Throws if it cannot listen.
+    Balancer(std::uint16_t port, net::ClientTls tls)
+        : tls_(std::move(tls)),
+          listener_(loop_.context(), {asio::ip::address_v4::loopback(), port}) {
+        loop_.start();
+        loop_.run_and_wait([this] { tasks_.spawn("accept", accept()); });
+    }
+    ~Balancer() override {
+        base::run_on(loop_, [this] { return tasks_.stop(); });
+        loop_.stop();
+        loop_.join();
+    }
+
+    void set_servers(const std::vector<std::string>& servers) override {
+        loop_.run_and_wait([&] {
+            for (const auto& [name, backend] : backends_)
+                backend->is_member = std::ranges::count(servers, name) > 0;
+            std::erase_if(backends_, [](const auto& entry) { return !entry.second->is_member; });
+            for (const std::string& name : servers) {
+                const auto endpoint = net::Endpoint::parse(name);
+                if (!endpoint || backends_.contains(name)) continue;
+                backends_[name] = std::make_shared<Backend>(Backend{*endpoint});
+                tasks_.spawn("check", check(backends_[name]));
+            }
+        });
+    }
+
+  private:
+    // A random ready one. Any other is better than none, because the checks may be what fails.
+    std::shared_ptr<Backend> choose() const {
+        std::vector<std::shared_ptr<Backend>> ready, others;
+        for (const auto& [name, backend] : backends_)
+            if (backend->address) (backend->is_ready ? ready : others).push_back(backend);
+        const auto& from = ready.empty() ? others : ready;
+        return from.empty() ? nullptr : from[std::uint8_t(base::random_bytes(1)[0]) % from.size()];
+    }
+
+    void resolve(const std::shared_ptr<Backend>& backend) {
+        const auto use = [backend](const std::string& text) {
+            boost::system::error_code ec;
+            const auto ip = asio::ip::make_address(text, ec);
+            if (!ec) backend->address.emplace(ip, backend->endpoint.port);
+            return !ec;
+        };
+        if (!use(backend->endpoint.host))
+            net::Resolver::of(loop_).resolve(backend->endpoint.host, [use](const auto& found) {
+                if (found) use(found->front());
+            });
+    }
+
+    void record(Backend* backend, int status) {
+        if (std::exchange(backend->is_ready, status == 200) != (status == 200))
+            say("the API server {} is {}", backend->endpoint.to_string(),
+                status == 200 ? "ready" : "not ready");
+        // With 404, a server that shuts down completes its requests.
+        backend->failures = status == 200 || status == 404 ? 0 : backend->failures + 1;
+        std::erase_if(backend->links, [](const auto& link) { return link.expired(); });
+        if (const auto other = choose();
+            backend->failures >= kFailuresToClose && other && other->is_ready)
+            backend->close_links();
+    }
+
+    base::Awaitable<void> check(std::shared_ptr<Backend> backend) {
+        net::HttpClient client(loop_, {backend->endpoint, tls_, net::Protocol::kHttp1});
+        net::Request request;
+        request.target = "/readyz?balancer";
+        while (backend->is_member && !tasks_.stopping()) {
+            resolve(backend);
+            const auto response = co_await client.send(request, kCheckTimeout);
+            if (tasks_.stopping()) break;
+            record(backend.get(), response ? response->status : 0);
+            (void)co_await base::sleep_for(kCheckInterval);
+        }
+        backend->close_links();
+    }
+
+    base::Awaitable<void> forward(std::shared_ptr<Link> link) {
+        for (std::size_t tries = backends_.size(); tries > 0 && !tasks_.stopping(); --tries) {
+            const auto backend = choose();
+            if (!backend) break;
+            link->server = tcp::socket(loop_.context());
+            base::Timer deadline(loop_);
+            deadline.after(kCheckInterval,
+                           [link] { ::shutdown(link->server.native_handle(), SHUT_RDWR); });
+            boost::system::error_code ec;
+            co_await link->server.async_connect(*backend->address,
+                                                asio::redirect_error(asio::use_awaitable, ec));
+            if (ec || !backend->is_member) {
+                backend->is_ready = false;
+                continue;
+            }
+            backend->links.push_back(link);
+            tasks_.spawn("request", copy_bytes(link, &link->client, &link->server));
+            tasks_.spawn("response", copy_bytes(link, &link->server, &link->client));
+            break;
+        }
+    }
+
+    base::Awaitable<void> accept() {
+        for (boost::system::error_code ec; !tasks_.stopping();) {
+            const auto link = std::make_shared<Link>(loop_.context());
+            co_await listener_.async_accept(link->client,
+                                            asio::redirect_error(asio::use_awaitable, ec));
+            if (tasks_.stopping()) break;
+            if (ec)
+                (void)co_await base::sleep_for(base::Millis(100));
+            else
+                tasks_.spawn("connect", forward(link));
+        }
+    }
+
+    const net::ClientTls tls_;
+    base::Loop loop_{"balancer"};
+    base::TaskGroup tasks_{loop_};
+    tcp::acceptor listener_;
+    std::map<std::string, std::shared_ptr<Backend>> backends_;
+};
+
+}  // namespace
+
+base::Result<std::unique_ptr<LoopbackBalancer>> LoopbackBalancer::start(std::uint16_t port,
+                                                                        const net::ClientTls& tls) {
+    try {
+        return std::make_unique<Balancer>(port, tls);
+    } catch (const boost::system::system_error& e) {
+        return base::errno_error(e.code().value(), fmt::format("listen on 127.0.0.1:{}", port));
+    }
+}
+
+}  // namespace tools

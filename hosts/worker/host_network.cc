@@ -1,0 +1,124 @@
+#include "hosts/worker/host_network.h"
+
+#include <absl/cleanup/cleanup.h>
+#include <arpa/inet.h>
+#include <fmt/format.h>
+#include <ifaddrs.h>
+#include <linux/ethtool.h>
+#include <linux/sockios.h>
+#include <net/if.h>
+#include <poll.h>
+#include <sys/ioctl.h>
+#include <unistd.h>
+
+#include <fstream>
+
+#include "base/file.h"
+#include "hosts/system/network_probes.h"
+#include "hosts/upstream_flags/table.h"
+#include "hosts/worker/supervisor.h"
+
+namespace tools {
+
+namespace {
+
+constexpr const char* kVxlanInterface = "flannel.1";
+
+bool control_interface(std::string_view name, unsigned long operation, ifreq* request) {
+    name.copy(request->ifr_name, IFNAMSIZ - 1);
+    const int fd = ::socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0);
+    const absl::Cleanup close = [fd] { ::close(fd); };
+    return ::ioctl(fd, operation, request) == 0;
+}
+
+}  // namespace
+
+base::Status set_up_network(const WorkerView& view) {
+    const char* forwarding = "/proc/sys/net/ipv4/ip_forward";
+    if (base::read_file(forwarding).value_or("") != "1\n" &&
+        !(std::ofstream(forwarding) << "1" << std::flush))
+        return base::errno_error(errno, forwarding);
+    if (!view.cluster.is_built_in()) {
+        if (::access(kCniConfig, F_OK) == 0) remove_built_in_network(view);
+        return {};
+    }
+    TRY_VOID(run_tool({view.host.program("ip"), "address", "replace", view.cluster.dns_address,
+                       "dev", "lo", "scope", "host"}));
+    TRY_VOID(update_file(worker_file("nftables"), nftables_rules(view.cluster)));
+    TRY_VOID(run_tool({view.host.program("nft"), "--file", worker_file("nftables")}));
+    return {};
+}
+
+void remove_built_in_network(const WorkerView& view) {
+    const std::string ip = view.host.program("ip");
+    (void)run_tool({ip, "address", "delete", view.cluster.dns_address + "/32", "dev", "lo"});
+    (void)run_tool({ip, "link", "delete", kVxlanInterface});
+    for (const std::string table : {"ip coxswain", "ip flannel-ipv4", "ip6 flannel-ipv6"})
+        (void)run_tool({view.host.program("nft"), "delete table " + table});
+    ::unlink(kCniConfig);
+}
+
+base::Result<int> mtu_at(const std::string& address) {
+    ifaddrs* list = nullptr;
+    if (::getifaddrs(&list) != 0) return base::errno_error(errno, "getifaddrs");
+    const absl::Cleanup free_list = [list] { ::freeifaddrs(list); };
+    for (const ifaddrs* one = list; one != nullptr; one = one->ifa_next) {
+        const auto* ip = reinterpret_cast<const sockaddr_in*>(one->ifa_addr);
+        if (ifreq request{}; ip != nullptr && ip->sin_family == AF_INET &&
+                             ip->sin_addr.s_addr == ::inet_addr(address.c_str()) &&
+                             control_interface(one->ifa_name, SIOCGIFMTU, &request))
+            return request.ifr_mtu;
+    }
+    return base::not_found(address + " is not an IPv4 address of this host");
+}
+
+base::Status tune_vxlan() {
+    ethtool_value off{ETHTOOL_STXCSUM, 0};
+    ifreq request{};
+    request.ifr_data = reinterpret_cast<char*>(&off);
+    if (control_interface(kVxlanInterface, SIOCETHTOOL, &request)) return {};
+    return base::unavailable("flannel is not ready. Read " + worker_file("flanneld/log") + ".");
+}
+
+base::Status probe_service_rules(const HostFacts& host) {
+    TRY(const std::string tables, run_tool({host.program("nft"), "list", "tables"}));
+    if (tables.find(" kube-proxy") != tables.npos) return {};
+    return base::unavailable("kube-proxy has no rules for Services. Read " +
+                             worker_file("kube-proxy/log") + ".");
+}
+
+base::Status probe_dns(const ClusterProfile& cluster) {
+    // RFC 1035: a header with one question, the name, type A and class IN.
+    std::string query{0, 1, 1, 0, 0, 1, 0, 0, 0, 0, 0, 0};
+    const std::string name = "kubernetes.default.svc." + cluster.domain;
+    for (const auto& label : hosts::upstream_flags::split_fields(name, '.'))
+        query.append(1, char(label.size())).append(label);
+    query += {0, 0, 1, 0, 1};
+    const sockaddr_in server{AF_INET, htons(53), {::inet_addr(cluster.dns_address.c_str())}};
+    pollfd socket{::socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0), POLLIN};
+    const absl::Cleanup close = [&] { ::close(socket.fd); };
+    char header[8] = {};  // it ends with the number of answers
+    if (::connect(socket.fd, reinterpret_cast<const sockaddr*>(&server), sizeof server) == 0 &&
+        ::send(socket.fd, query.data(), query.size(), 0) > 0 && ::poll(&socket, 1, 1000) == 1 &&
+        ::recv(socket.fd, header, sizeof header, MSG_DONTWAIT) > 0 && header[7] != 0)
+        return {};
+    return base::unavailable(fmt::format("DNS at {} does not resolve {}. Read {}.",
+                                         cluster.dns_address, name, worker_file("coredns/log")));
+}
+
+base::Status probe_overlay(const boost::json::value& node) {
+    const std::string outside =
+        string_at(node, "/metadata/annotations/flannel.alpha.coreos.com~1public-ip");
+    const std::string cidr = string_at(node, "/spec/podCIDR");
+    if (outside.empty() || cidr.empty()) return {};
+    // flannel's interface has the first address of the Node's CIDR.
+    const std::string direct = fmt::format("{}:{}", outside, kKubeletPort);
+    const std::string inside = fmt::format("{}:{}", cidr.substr(0, cidr.find('/')), kKubeletPort);
+    auto found = probe_ports({direct, inside}, base::Millis(1500));
+    if (found[direct] != kPortOpen || is_reachable(found[inside])) return {};
+    return base::unavailable(
+        fmt::format("The pods of {} are unreachable. Allow UDP 8472 between the nodes.",
+                    string_at(node, "/metadata/name")));
+}
+
+}  // namespace tools

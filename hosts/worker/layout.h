@@ -1,0 +1,47 @@
+#pragma once
+// The files and ports of a worker. They are apart from the control plane's, because its sandboxed
+// server can write its own directories, and the worker's service runs what these files say as root.
+
+#include <boost/describe/class.hpp>
+
+#include "hosts/objects/cluster_profile.h"
+
+namespace tools {
+
+// For the operator's files.
+inline constexpr const char* kWorkerDirectory = "/etc/coxswain-worker";
+inline constexpr const char* kWorkerConfig = "/etc/coxswain-worker/config.yaml";
+// Credentials, images, volumes, and a directory for each program.
+inline constexpr const char* kWorkerState = "/var/lib/coxswain-worker";
+inline constexpr const char* kWorkerRun = "/run/coxswain-worker";
+// The service's current problems, one in each line.
+inline constexpr const char* kWorkerStatus = "/run/coxswain-worker/status";
+inline constexpr const char* kOwnRuntime = "/run/coxswain-worker/containerd.sock";
+// Upstream's paths, which CSI drivers and CNI plugins expect.
+inline constexpr const char* kKubeletRoot = "/var/lib/kubelet";
+inline constexpr const char* kCniConfig = "/etc/cni/net.d/10-coxswain.conflist";
+
+inline constexpr std::uint16_t kBalancerPort = 6447, kKubeletPort = 10250;
+inline constexpr const char* kBalancerUrl = "https://127.0.0.1:6447";
+
+inline std::string worker_file(std::string_view name) {
+    return std::string(kWorkerState).append("/").append(name);
+}
+
+// kWorkerConfig.
+struct WorkerConfig {
+    std::string name;
+    std::string address;                // "": the source address of the route to the API servers
+    std::string host_directory;         // the --dir of the commands that apply to this worker
+    std::vector<std::string> servers;   // HOST:PORT, in addition to the profile's
+    std::vector<std::string> programs;  // directories that take precedence over the package
+    std::string path;                   // the PATH of the join, which comes after the package
+    std::string runtime_socket;         // of the host's CRI runtime; "": run containerd
+
+    std::string runtime() const { return runtime_socket.empty() ? kOwnRuntime : runtime_socket; }
+    bool operator==(const WorkerConfig&) const = default;
+};
+BOOST_DESCRIBE_STRUCT(WorkerConfig, (),
+                      (name, address, host_directory, servers, programs, path, runtime_socket))
+
+}  // namespace tools

@@ -1,0 +1,13 @@
+# The host's side of a worker, and the tunnel to pods.
+sources += files(
+  'balancer.cc',
+  'host_facts.cc',
+  'host_network.cc',
+  'node_credentials.cc',
+  'pod_tunnel.cc',
+  'programs.cc',
+  'runtime.cc',
+  'service.cc',
+  'supervisor.cc',
+  'worker_host.cc',
+)

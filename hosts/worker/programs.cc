@@ -1,0 +1,249 @@
+#include "hosts/worker/programs.h"
+
+#include <fmt/format.h>
+
+#include <sstream>
+
+#include "api/codec/quote.h"
+#include "api/ip.h"
+#include "api/worker_names.h"
+
+namespace tools {
+
+namespace {
+
+// packaging/node/build.py uses the same name.
+constexpr const char* kPauseImage = "registry.k8s.io/pause:3.10.2";
+
+constexpr const char* kContainerdConfig = R"(version = {version}
+root = "{state}/containerd/root"
+state = "{run}/containerd"
+imports = ["{etc}/containerd.d/*.toml"]
+disabled_plugins = ["io.containerd.internal.v1.opt", "io.containerd.nri.v1.nri"]
+[grpc]
+address = "{socket}"
+)";
+
+constexpr const char* kContainerd1Images = R"([plugins."io.containerd.grpc.v1.cri"]
+sandbox_image = "{pause}"
+registry.config_path = "/etc/containerd/certs.d"
+containerd.snapshotter = "{snapshotter}"
+cni.bin_dir = {first_cni}
+)";
+
+constexpr const char* kContainerd2Images = R"([plugins."io.containerd.cri.v1.images"]
+pinned_images.sandbox = "{pause}"
+registry.config_path = "/etc/containerd/certs.d"
+snapshotter = "{snapshotter}"
+use_local_image_pull = true
+[plugins."io.containerd.cri.v1.runtime"]
+cni.bin_dirs = [{first_cni}, {cni}]
+)";
+
+constexpr const char* kContainerdRuntime = R"(disable_apparmor = {no_apparmor}
+restrict_oom_score_adj = {restrict_oom}
+containerd.runtimes.runc.runtime_type = "io.containerd.runc.v2"
+containerd.runtimes.runc.options.BinaryName = {runc}
+containerd.runtimes.runc.options.SystemdCgroup = {systemd}
+)";
+
+// The service renews both certificates.
+constexpr const char* kKubeletConfig = R"(apiVersion: kubelet.config.k8s.io/v1beta1
+kind: KubeletConfiguration
+authentication: {{x509: {{clientCAFile: {state}/pki/ca.crt}}}}
+tlsCertFile: {state}/pki/serving.pem
+tlsPrivateKeyFile: {state}/pki/serving.pem
+containerRuntimeEndpoint: {runtime}
+cgroupDriver: {driver}
+clusterDNS: ["{dns}"]
+clusterDomain: "{domain}"
+resolvConf: {state}/resolv.conf
+volumePluginDir: /var/lib/kubelet/volumeplugins
+failCgroupV1: false
+failSwapOn: false
+makeIPTablesUtilChains: false
+)";
+
+// The kernel sizes the conntrack table by the host's memory.
+constexpr const char* kProxyConfig = R"(apiVersion: kubeproxy.config.k8s.io/v1alpha1
+kind: KubeProxyConfiguration
+clientConnection: {{kubeconfig: {state}/pki/kubeconfig}}
+mode: nftables
+clusterCIDR: {pods}
+conntrack: {{maxPerCore: 0}}
+)";
+
+constexpr const char* kCorefile = R"(. {{
+    bind {dns}
+    kubernetes {domain} in-addr.arpa ip6.arpa {{
+        kubeconfig {state}/pki/kubeconfig node
+        pods insecure
+        fallthrough in-addr.arpa ip6.arpa
+    }}
+    import {etc}/coredns.d/*.conf
+    {forward}
+    cache 30
+    errors
+    loadbalance
+}}
+)";
+
+// Untracked packets bypass kube-proxy's rules for the Service kube-dns, as with NodeLocal DNSCache.
+// portmap sets route_localnet, which would open the host's loopback to a pod with a hostPort.
+constexpr const char* kNftablesRules = R"(add table ip coxswain
+delete table ip coxswain
+table ip coxswain {{
+    chain dns {{
+        ip daddr {dns} notrack
+        ip saddr {dns} notrack
+    }}
+    chain prerouting {{
+        type filter hook prerouting priority raw;
+        iif != lo ip daddr 127.0.0.0/8 drop
+        jump dns
+    }}
+    chain output {{ type filter hook output priority raw; jump dns; }}
+    chain postrouting {{
+        type nat hook postrouting priority srcnat + 10;
+        ip saddr {pods} ip daddr != {pods} masquerade fully-random
+    }}
+}}
+)";
+
+// No pod outlives a reboot, so no address should. Left to itself, portmap prefers iptables,
+// whose shared tables coxctl leave cannot delete.
+constexpr const char* kCniList = R"({{"cniVersion": "1.0.0", "name": "coxswain", "plugins": [
+  {{"type": "ptp", "mtu": {}, "ipam": {{"type": "host-local", "dataDir": "{}/addresses",
+    "ranges": [[{{"subnet": {}}}]], "routes": [{{"dst": "0.0.0.0/0"}}]}}}},
+  {{"type": "portmap", "backend": "nftables", "capabilities": {{"portMappings": true}}}}]}}
+)";
+
+// Replaces the names that the templates share, and those in `more`.
+template <class... More>
+std::string fill(const std::string& text, const ClusterProfile& cluster, const More&... more) {
+    return fmt::format(fmt::runtime(text), fmt::arg("state", kWorkerState),
+                       fmt::arg("run", kWorkerRun), fmt::arg("etc", kWorkerDirectory),
+                       fmt::arg("dns", cluster.dns_address), fmt::arg("domain", cluster.domain),
+                       more...);
+}
+
+std::string drop_ins(const char* program) {
+    return fmt::format("{}/{}.d", kWorkerDirectory, program);
+}
+
+// Of a line of resolv.conf, or "".
+std::string nameserver_in(const std::string& line) {
+    std::string key, value;
+    std::istringstream(line) >> key >> value;
+    return key == "nameserver" ? value : "";
+}
+
+}  // namespace
+
+ProgramPlan plan_containerd(const WorkerView& view) {
+    const HostFacts& host = view.host;
+    const std::string usual = "/opt/cni/bin";
+    const std::string cni = host.programs.contains("ptp")
+                                ? std::filesystem::path(host.program("ptp")).parent_path().string()
+                                : usual;
+    return {"containerd",
+            {host.program("containerd"), "--config", worker_file("containerd/config")},
+            fill(std::string(kContainerdConfig) +
+                     (host.has_containerd_1 ? kContainerd1Images : kContainerd2Images) +
+                     kContainerdRuntime,
+                 view.cluster, fmt::arg("version", host.has_containerd_1 ? 2 : 3),
+                 fmt::arg("socket", kOwnRuntime), fmt::arg("pause", kPauseImage),
+                 fmt::arg("snapshotter", host.has_overlayfs ? "overlayfs" : "native"),
+                 fmt::arg("first_cni", api::json_quote(view.cluster.is_built_in() ? cni : usual)),
+                 fmt::arg("cni", api::json_quote(view.cluster.is_built_in() ? usual : cni)),
+                 fmt::arg("no_apparmor", host.lacks_apparmor_parser),
+                 fmt::arg("restrict_oom", !host.may_lower_oom_score),
+                 fmt::arg("runc", api::json_quote(host.program("runc"))),
+                 fmt::arg("systemd", host.uses_systemd_cgroups)),
+            {drop_ins("containerd")}};
+}
+
+ProgramPlan plan_kubelet(const WorkerView& view) {
+    return {"kubelet",
+            {view.host.program("kubelet"), "--config=" + worker_file("kubelet/config"),
+             "--config-dir=" + drop_ins("kubelet"), "--kubeconfig=" + worker_file("pki/kubeconfig"),
+             "--hostname-override=" + view.config.name, "--node-ip=" + view.address,
+             fmt::format("--node-labels={}=true", api::kWorkerLabel)},
+            fill(kKubeletConfig, view.cluster,
+                 fmt::arg("runtime", api::json_quote("unix://" + view.config.runtime())),
+                 fmt::arg("driver", view.host.uses_systemd_cgroups ? "systemd" : "cgroupfs")),
+            {worker_file("pki"), drop_ins("kubelet")}};
+}
+
+ProgramPlan plan_kube_proxy(const WorkerView& view) {
+    return {
+        "kube-proxy",
+        {view.host.program("kube-proxy"), "--config=" + worker_file("kube-proxy/config"),
+         "--hostname-override=" + view.config.name},
+        fill(kProxyConfig, view.cluster, fmt::arg("pods", api::json_quote(view.cluster.pod_cidr))),
+        {worker_file("pki")}};
+}
+
+// It runs on the host's network, so a resolver on loopback is no loop.
+ProgramPlan plan_coredns(const WorkerView& view) {
+    std::string servers;
+    std::istringstream lines(view.resolv_conf);
+    for (std::string line; std::getline(lines, line);)
+        if (const std::string ip = nameserver_in(line);
+            api::read_ip(ip) && ip != view.cluster.dns_address)
+            servers += " " + ip;
+    return {"coredns",
+            {view.host.program("coredns"), "-conf", worker_file("coredns/config")},
+            fill(kCorefile, view.cluster,
+                 fmt::arg("forward", servers.empty() ? "" : "forward ." + servers)),
+            {worker_file("pki"), drop_ins("coredns")}};
+}
+
+ProgramPlan plan_flannel(const WorkerView& view) {
+    return {
+        "flanneld",
+        {"env", "NODE_NAME=" + view.config.name, view.host.program("flanneld"), "--kube-subnet-mgr",
+         "--kubeconfig-file=" + worker_file("pki/kubeconfig"),
+         "--net-config-path=" + worker_file("flanneld/config"), "--iface=" + view.address,
+         fmt::format("--subnet-file={}/subnet.env", kWorkerRun), "--iptables-forward-rules=false"},
+        fmt::format(
+            R"({{"Network": "{}", "EnableNFTables": true, "Backend": {{"Type": "vxlan"}}}})",
+            view.cluster.pod_cidr),
+        {worker_file("pki")}};
+}
+
+std::string worker_kubeconfig() {
+    return fmt::format(R"(apiVersion: v1
+kind: Config
+current-context: node
+contexts: [{{name: node, context: {{cluster: node, user: node}}}}]
+clusters: [{{name: node, cluster: {{server: "{0}", certificate-authority: {1}/ca.crt}}}}]
+users: [{{name: node, user: {{client-certificate: {1}/node.pem, client-key: {1}/node.pem}}}}]
+)",
+                       kBalancerUrl, worker_file("pki"));
+}
+
+std::string pod_resolv_conf(const WorkerView& view) {
+    std::string out;
+    bool has_server = false;
+    std::istringstream lines(view.resolv_conf);
+    for (std::string line; std::getline(lines, line);) {
+        const std::string ip = nameserver_in(line);
+        if (ip.starts_with("127.") || ip == "::1") continue;
+        has_server = has_server || !ip.empty();
+        out += line + "\n";
+    }
+    if (has_server || !view.cluster.is_built_in()) return out;
+    return out + "nameserver " + view.cluster.dns_address + "\n";
+}
+
+std::string cni_config(const std::string& node_cidr, int mtu) {
+    constexpr int kVxlanOverhead = 50;
+    return fmt::format(kCniList, mtu - kVxlanOverhead, kWorkerRun, api::json_quote(node_cidr));
+}
+
+std::string nftables_rules(const ClusterProfile& cluster) {
+    return fill(kNftablesRules, cluster, fmt::arg("pods", cluster.pod_cidr));
+}
+
+}  // namespace tools

@@ -1,0 +1,44 @@
+#pragma once
+// The command lines and configuration files of upstream's node programs. Pure.
+
+#include "hosts/worker/host_facts.h"
+
+namespace tools {
+
+// Everything that they depend on.
+struct WorkerView {
+    WorkerConfig config;
+    ClusterProfile cluster;
+    HostFacts host;
+    std::string address;
+    std::string resolv_conf;  // the text of the host's
+};
+
+struct ProgramPlan {
+    std::string name;  // also of its directory in kWorkerState
+    std::vector<std::string> command;
+    std::string config;  // the file "config" in that directory
+    // The files and directories that it reads only at its start.
+    std::vector<std::string> inputs;
+};
+
+// In the order in which they stop.
+inline constexpr const char* kProgramNames[] = {"kubelet", "kube-proxy", "flanneld", "coredns",
+                                                "containerd"};
+
+ProgramPlan plan_containerd(const WorkerView& view);
+ProgramPlan plan_kubelet(const WorkerView& view);
+ProgramPlan plan_kube_proxy(const WorkerView& view);
+ProgramPlan plan_coredns(const WorkerView& view);
+ProgramPlan plan_flannel(const WorkerView& view);
+
+// For all of them: the node's certificate, and the balancer.
+std::string worker_kubeconfig();
+// For pods with the DNS policy Default, which cannot reach a resolver on the host's loopback.
+std::string pod_resolv_conf(const WorkerView& view);
+// `mtu` is that of the host's interface.
+std::string cni_config(const std::string& node_cidr, int mtu);
+// Replaces the table "coxswain" atomically.
+std::string nftables_rules(const ClusterProfile& cluster);
+
+}  // namespace tools

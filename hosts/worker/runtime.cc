@@ -1,0 +1,120 @@
+#include "hosts/worker/runtime.h"
+
+#include <google/protobuf/unknown_field_set.h>
+#include <unistd.h>
+
+#include "base/blocking.h"
+#include "base/file.h"
+#include "hosts/system/progress.h"
+#include "hosts/worker/supervisor.h"
+#include "net/client.h"
+
+namespace tools {
+
+namespace {
+
+base::Task<std::string> runtime_call(base::Loop* loop, std::string socket, std::string method,
+                                     std::string request, base::Millis timeout) {
+    net::GrpcChannel channel(*loop, {.endpoints = {{"unix:" + socket, 0}}});
+    co_return co_await channel.call("/runtime.v1.RuntimeService/" + method, request, timeout);
+}
+
+base::Result<std::string> call_runtime(const std::string& socket, const char* method,
+                                       const std::string& request, base::Millis timeout) {
+    auto out = base::run_blocking<std::string>(
+        [&](base::Loop& loop) { return runtime_call(&loop, socket, method, request, timeout); });
+    if (!out) return out.error().with_context("the container runtime at " + socket);
+    return out;
+}
+
+// The values of field 1, which is all that the three messages here need.
+base::Result<std::vector<std::string>> first_field(const std::string& message) {
+    google::protobuf::UnknownFieldSet fields;
+    if (!fields.ParseFromString(message)) return base::data_loss("malformed CRI response");
+    std::vector<std::string> out;
+    for (int i = 0; i < fields.field_count(); ++i)
+        if (const auto& field = fields.field(i);
+            field.number() == 1 && field.type() == field.TYPE_LENGTH_DELIMITED)
+            out.push_back(field.length_delimited());
+    return out;
+}
+
+base::Status import_archive(const WorkerView& view, const std::string& file) {
+    constexpr int kSeconds = 1800;
+    say("importing {}", file);
+    std::vector<std::string> command{view.host.program("ctr"),
+                                     "--address",
+                                     view.config.runtime(),
+                                     "--namespace=k8s.io",
+                                     "images",
+                                     "import",
+                                     "--no-unpack"};
+    if (!view.host.has_containerd_1)
+        command.insert(command.end(), {"--local", "--label=io.cri-containerd.pinned=pinned"});
+    command.push_back(file);
+    const auto done = run_tool(command, kSeconds);
+    return done ? base::Status() : done.error().with_context("cannot import " + file);
+}
+
+}  // namespace
+
+base::Status probe_runtime(const std::string& socket) {
+    TRY_VOID(call_runtime(socket, "Version", "", base::Millis(2000)));
+    return {};
+}
+
+base::Status remove_pods(const std::string& socket) {
+    constexpr base::Millis kTimeout{60'000};
+    TRY(const std::string list, call_runtime(socket, "ListPodSandbox", "", kTimeout));
+    TRY(const auto pods, first_field(list));
+    for (const std::string& pod : pods) {
+        TRY(const auto ids, first_field(pod));
+        google::protobuf::UnknownFieldSet fields;
+        for (const std::string& id : ids)
+            fields.AddLengthDelimited(1, id);
+        std::string request;
+        fields.SerializeToString(&request);
+        for (const char* method : {"StopPodSandbox", "RemovePodSandbox"})
+            TRY_VOID(call_runtime(socket, method, request, kTimeout));
+    }
+    return {};
+}
+
+base::Status link_default_runtime() {
+    TRY_VOID(base::make_directories(std::filesystem::path(kDefaultRuntime).parent_path(), 0711));
+    if (::symlink(kOwnRuntime, kDefaultRuntime) == 0 || errno == EEXIST) return {};
+    return base::errno_error(errno, kDefaultRuntime);
+}
+
+void unlink_default_runtime() {
+    const std::filesystem::path link = kDefaultRuntime;
+    if (std::error_code ignored; read_symlink(link, ignored) != kOwnRuntime) return;
+    ::unlink(link.c_str());
+    for (const char* name : {"runc/k8s.io", "runc", "s", ""})
+        ::rmdir((link.parent_path() / name).c_str());
+}
+
+base::Status import_images(const WorkerView& view) {
+    if (view.config.runtime().find("containerd") == std::string::npos) return {};
+    const std::string record = worker_file("containerd/imported");
+    const std::string before = base::read_file(record).value_or("");
+    std::string imported;
+    base::Status out;
+    std::vector<std::string> directories = package_directories();
+    directories.emplace_back(kWorkerState);
+    for (const std::string& directory : directories)
+        for (const auto& file : entries_of(directory + "/images")) {
+            if (file.extension() != ".tar") continue;
+            const std::string stamp = stamp_of(file);
+            const auto done =
+                before.find(stamp) != before.npos ? base::Status() : import_archive(view, file);
+            if (done)
+                imported += stamp;
+            else
+                out = done;
+        }
+    TRY_VOID(update_file(record, imported));
+    return out;
+}
+
+}  // namespace tools

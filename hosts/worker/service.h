@@ -1,0 +1,24 @@
+#pragma once
+// `coxctl worker`: the service that keeps a host in line with kWorkerConfig and the cluster's
+// profile. It reports what fails in kWorkerStatus and on its Node. Blocking; main thread.
+
+#include "hosts/worker/programs.h"
+
+namespace tools {
+
+// Runs until SIGTERM or SIGINT, and then stops the node programs. Pods keep running. If its own
+// executable is replaced, it runs the new one, and stops nothing.
+base::Status serve_worker();
+
+// NotFound if this host is no worker.
+base::Result<WorkerConfig> read_worker_config();
+// The copy of the profile with which a worker starts.
+base::Result<ClusterProfile> read_saved_profile();
+base::Status save_profile(const ClusterProfile& cluster);
+
+// Does what the annotations of `node` say about the local volumes in `directory`, and adds the
+// responses to `annotations`. One volume's failure does not hold up the others.
+base::Status serve_volumes(const boost::json::value& node, const std::string& directory,
+                           boost::json::object* annotations);
+
+}  // namespace tools

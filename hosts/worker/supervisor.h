@@ -1,0 +1,31 @@
+#pragma once
+// Supervisor: keeps node programs running as their plans say. They are daemons, so a new service
+// process adopts them. Blocking; main thread.
+
+#include "hosts/worker/programs.h"
+
+namespace tools {
+
+class Supervisor {
+  public:
+    // Starts the program, or restarts it if its plan, its inputs or its executable have changed.
+    // One that keeps exiting waits longer each time, and is an error until it has run for a while.
+    base::Status keep_running(const ProgramPlan& plan, const HostFacts& host);
+    static base::Status stop(const std::string& name);
+    static base::Status stop_all();
+
+  private:
+    struct History {
+        base::SteadyTime started;
+        int exits = 0;  // recent ones
+        bool runs = false;
+    };
+    std::map<std::string, History> history_;
+};
+
+// Changes whenever the file does, or a file in the directory.
+std::string stamp_of(const std::filesystem::path& path);
+// Creates its directory too. An unchanged file keeps its stamp.
+base::Status update_file(const std::filesystem::path& path, const std::string& content);
+
+}  // namespace tools

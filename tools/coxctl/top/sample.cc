@@ -1,0 +1,225 @@
+#include "tools/coxctl/top/sample.h"
+
+#include <algorithm>
+#include <boost/json.hpp>
+#include <cmath>
+#include <map>
+
+#include "base/candidate.h"
+
+namespace top {
+namespace {
+
+namespace json = boost::json;
+
+constexpr std::pair<const char*, double Row::*> kNumbers[] = {
+    {"cpuCores", &Row::cpu_cores},
+    {"requestsPerSecond", &Row::requests_per_second},
+    {"bytesPerSecond", &Row::bytes_per_second},
+    {"rejectedPerSecond", &Row::rejected_per_second},
+    {"watches", &Row::watches},
+    {"queued", &Row::queued},
+    {"heldBytes", &Row::held_bytes}};
+
+// Null if it is missing.
+const json::value& field(const json::value& object, std::string_view key) {
+    static const json::value null;
+    const json::value* found = object.is_object() ? object.get_object().if_contains(key) : nullptr;
+    return found != nullptr ? *found : null;
+}
+
+std::string text(const json::value& value) {
+    return value.is_string() ? std::string(value.get_string()) : std::string();
+}
+
+// Not negative, and small enough for an integer.
+double number(const json::value& value) {
+    constexpr double kLargest = 1e18;
+    return value.is_number() ? std::clamp(value.to_number<double>(), 0.0, kLargest) : 0;
+}
+
+std::int64_t integer(const json::value& value) {
+    return std::llround(number(value));
+}
+
+const json::array& items(const json::value& value) {
+    static const json::array none;
+    return value.is_array() ? value.get_array() : none;
+}
+
+json::value parse(std::string_view body) {
+    json::parse_options options;
+    // A user name can be any bytes.
+    options.allow_invalid_utf8 = true;
+    boost::system::error_code ignored;
+    return json::parse(body, ignored, {}, options);
+}
+
+std::vector<Row> parse_rows(const json::value& rows) {
+    std::vector<Row> out;
+    for (const json::value& item : items(rows)) {
+        Row& row = out.emplace_back();
+        row.name = text(field(item, "name"));
+        row.priority_level = text(field(item, "priorityLevel"));
+        row.top_request = text(field(item, "topRequest"));
+        for (const auto& [key, member] : kNumbers)
+            row.*member = number(field(item, key));
+    }
+    return out;
+}
+
+Datastore parse_datastore(const json::value& store) {
+    Datastore out;
+    out.member_id = text(field(store, "memberID"));
+    const std::string leader = text(field(store, "leaderID"));
+    out.has_leader = !leader.empty() && leader != "0";
+    out.is_leader = out.has_leader && leader == out.member_id;
+    out.revision = integer(field(store, "revision"));
+    out.term = integer(field(store, "raftTerm"));
+    out.committed_index = integer(field(store, "raftIndex"));
+    out.applied_index = integer(field(store, "raftAppliedIndex"));
+    out.cache_revision = integer(field(store, "cacheRevision"));
+    return out;
+}
+
+double rank(const Row& row, SortKey key) {
+    switch (key) {
+        case SortKey::kLoad:
+            break;
+        case SortKey::kCpu:
+            return row.cpu_cores;
+        case SortKey::kRequests:
+            return row.requests_per_second;
+        case SortKey::kBytes:
+            return row.bytes_per_second;
+        case SortKey::kRejections:
+            return row.rejected_per_second;
+        case SortKey::kWatches:
+            return row.watches;
+        case SortKey::kMemory:
+            return row.held_bytes;
+    }
+    // The first row is the client to stop or throttle, which a load balancer never is.
+    return row.name == "system:health-checks" ? -1 : row.load();
+}
+
+json::array rows_json(const std::vector<Row>& rows, bool are_users) {
+    json::array out;
+    for (const Row& row : rows) {
+        json::object one{{"name", row.name}};
+        if (are_users) {
+            one["priorityLevel"] = row.priority_level;
+            one["topRequest"] = row.top_request;
+        }
+        // Boost.JSON would print 12 as 1.2E1.
+        for (const auto& [key, member] : kNumbers)
+            if (const double value = row.*member; value == std::floor(value) && value < 1e18)
+                one[key] = std::llround(value);
+            else
+                one[key] = value;
+        out.push_back(std::move(one));
+    }
+    return out;
+}
+
+json::object server_json(const Server& server, const Sample& sample) {
+    if (!server.error.empty()) return {{"address", server.address}, {"error", server.error}};
+    json::object out{{"address", server.address},
+                     {"ready", server.ready},
+                     {"workers", server.workers},
+                     {"busy", server.busy},
+                     {"connections", server.connections}};
+    out["memory"] = json::object{{"limitBytes", server.limit_bytes},
+                                 {"usedBytes", server.used_bytes},
+                                 {"clientBytes", server.client_bytes},
+                                 {"pressure", server.pressure}};
+    if (const auto& store = server.datastore)
+        out["datastore"] = json::object{{"memberID", store->member_id},
+                                        {"leader", store->is_leader},
+                                        {"raftTerm", store->term},
+                                        {"revision", store->revision},
+                                        {"cacheRevision", store->cache_revision},
+                                        {"lag", sample.lag(*store)}};
+    return out;
+}
+
+json::object holder_json(const Holder& holder) {
+    if (!holder.error.empty()) return {{"error", holder.error}};
+    return {{"holder", holder.name}};
+}
+
+}  // namespace
+
+double Row::load() const {
+    return cpu_cores + held_bytes / (256 << 20) + rejected_per_second / 1000;
+}
+
+std::vector<Row> Sample::sum(std::vector<Row> Server::*table, SortKey key) const {
+    std::map<std::string_view, std::vector<const Row*>> by_name;
+    for (const Server& server : servers)
+        for (const Row& row : server.*table)
+            by_name[row.name].push_back(&row);
+    std::vector<Row> out;
+    for (const auto& [name, parts] : by_name) {
+        // The heaviest part has the request and the priority level that matter.
+        Row& total = out.emplace_back(**std::ranges::max_element(parts, {}, &Row::load));
+        for (const auto& [unused, member] : kNumbers) {
+            total.*member = 0;
+            for (const Row* part : parts)
+                total.*member += part->*member;
+        }
+    }
+    std::ranges::stable_sort(out, std::greater(), [key](const Row& row) { return rank(row, key); });
+    return out;
+}
+
+std::int64_t Sample::lag(const Datastore& member) const {
+    std::int64_t committed = member.applied_index;
+    for (const Server& server : servers)
+        if (server.datastore) committed = std::max(committed, server.datastore->committed_index);
+    return committed - member.applied_index;
+}
+
+std::string Sample::to_json(SortKey key) const {
+    json::object out;
+    auto& all = out["servers"].emplace_array();
+    for (const Server& server : servers)
+        all.push_back(server_json(server, *this));
+    out["controllerManager"] = holder_json(controllers);
+    out["scheduler"] = holder_json(scheduler);
+    out["users"] = rows_json(sum(&Server::users, key), true);
+    out["resources"] = rows_json(sum(&Server::resources, key), false);
+    return json::serialize(out);
+}
+
+base::Result<Server> parse_load(std::string_view body) {
+    const json::value report = parse(body);
+    if (!field(report, "users").is_array())
+        return base::invalid_argument("the response to GET /debug/load is not a load report");
+    Server out;
+    out.address = text(field(report, "server"));
+    for (const json::value& peer : items(field(report, "servers")))
+        out.peers.push_back(text(peer));
+    out.ready = field(report, "ready") == true;
+    out.workers = integer(field(report, "workers"));
+    out.busy = number(field(report, "busy"));
+    out.connections = integer(field(report, "connections"));
+    const json::value& memory = field(report, "memory");
+    out.limit_bytes = integer(field(memory, "limitBytes"));
+    out.used_bytes = integer(field(memory, "usedBytes"));
+    out.client_bytes = integer(field(memory, "clientBytes"));
+    out.pressure = text(field(memory, "pressure"));
+    if (const json::value& store = field(report, "datastore"); store.is_object())
+        out.datastore = parse_datastore(store);
+    out.users = parse_rows(field(report, "users"));
+    out.resources = parse_rows(field(report, "resources"));
+    return out;
+}
+
+base::Result<std::string> parse_holder(std::string_view body) {
+    const json::value lease = parse(body);
+    if (!field(lease, "spec").is_object()) return base::invalid_argument("not a Lease");
+    return base::candidate_name(text(field(field(lease, "spec"), "holderIdentity")));
+}
+
+}  // namespace top
