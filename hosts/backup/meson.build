@@ -2,6 +2,7 @@
 sources += files(
   's3_bucket.cc',
   's3_signature.cc',
+  'snapshot_contents.cc',
   'snapshot_objects.cc',
   'uploader.cc',
 )

@@ -9,7 +9,7 @@
 #include <map>
 
 #include "base/log.h"
-#include "hosts/operations/recovery.h"
+#include "hosts/backup/snapshot_contents.h"
 #include "kvstore/backup/snapshot_file.h"
 
 namespace tools {

@@ -1,5 +1,6 @@
 # HAProxy, keepalived and the VIP.
 sources += files(
+  'backends.cc',
   'haproxy.cc',
   'haproxy_sync.cc',
   'vip.cc',

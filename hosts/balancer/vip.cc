@@ -14,6 +14,7 @@
 #include "base/bytes.h"
 #include "base/file.h"
 #include "base/sha256.h"
+#include "hosts/balancer/backends.h"
 #include "hosts/balancer/haproxy.h"
 #include "hosts/keys/api_names.h"
 #include "hosts/node/config_check.h"
@@ -271,14 +272,10 @@ base::Status check_vip_is_free(const std::string& vip) {
     return base::invalid_argument("--vip " + vip + ": another host already uses it");
 }
 
-std::string vip_directory(const MasterHost& host) {
-    return host.state() + "/vip";
-}
-
 base::Status serve_vip(const std::string& directory, std::string files) {
     TRY(const MasterHost host, MasterHost::open(directory));
     TRY_VOID(host.check_not_standby());
-    if (files.empty()) files = vip_directory(host);
+    if (files.empty()) files = host.vip_directory();
     const std::string status = files + "/status";
     TRY_VOID(base::make_directories(files, 0700));
     TRY(const auto only_one, base::PlaceInUse::claim(files));
@@ -303,12 +300,8 @@ base::Status serve_vip(const std::string& directory, std::string files) {
     return service.stop();
 }
 
-base::Status release_vip(const MasterHost& host) {
-    return VipService(vip_directory(host)).stop();
-}
-
 std::string vip_problem(const MasterHost& host) {
-    const std::string status = vip_directory(host) + "/status";
+    const std::string status = host.vip_directory() + "/status";
     std::error_code ec;
     const auto updated = fs::last_write_time(status, ec);
     if (ec || updated < fs::file_time_type::clock::now() - std::chrono::seconds(10))

@@ -26,11 +26,6 @@ base::Status check_vip_is_free(const std::string& vip);
 // The server can write config.yaml, so a service manager pins vip_directory() with `files`.
 base::Status serve_vip(const std::string& directory, std::string files);
 
-// Stops the HAProxy and keepalived that a killed service has left behind.
-base::Status release_vip(const MasterHost& host);
-
-// For the service's files and logs.
-std::string vip_directory(const MasterHost& host);
 // Why the service does not work on this node, or "". Any thread.
 std::string vip_problem(const MasterHost& host);
 

@@ -4,7 +4,7 @@
 
 #include "hosts/balancer/vip.h"
 #include "hosts/doctor/checks.h"
-#include "hosts/operations/restore_in_place.h"
+#include "hosts/settings/convergence.h"
 #include "hosts/system/shell.h"
 
 namespace tools {

@@ -7,7 +7,7 @@
 #include <vector>
 
 #include "hosts/doctor/facts.h"
-#include "hosts/engine/operation.h"
+#include "hosts/doctor/member_state.h"
 
 namespace tools {
 

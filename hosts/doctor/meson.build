@@ -5,5 +5,6 @@ sources += files(
   'diagnose_api.cc',
   'diagnose_hosts.cc',
   'gather.cc',
+  'member_state.cc',
   'output.cc',
 )

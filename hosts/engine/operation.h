@@ -6,26 +6,10 @@
 #include <vector>
 
 #include "base/result.h"
+#include "hosts/doctor/member_state.h"
 
 namespace tools {
 
-struct MemberState {
-    std::string name;
-    bool votes = true;
-    bool is_up = true;  // it responds, is in contact with the leader, and has its data
-    bool is_leader = false;
-    bool is_ready = true;  // its API server
-    bool is_on_trial = false;
-    std::vector<std::string> unreachable;  // the members whose peer port it cannot reach
-    bool lacks_files = false;              // it runs, but its data directory was deleted
-};
-
-// Whether the others can elect a leader while `name` is stopped, or after it was removed.
-bool has_quorum_without(const std::vector<MemberState>& members, const std::string& name,
-                        bool is_removed = false);
-// Why a fault makes it harmful to stop `name`, and the safe way; or "". A healthy cluster of one or
-// two has no safe way, and so no hazard.
-std::string stop_hazard(const std::vector<MemberState>& members, const std::string& name);
 // FailedPrecondition, which lists them, if there are hazards and `force` is not set.
 base::Status refuse_hazards(const std::vector<std::string>& hazards, bool force);
 

@@ -4,7 +4,6 @@
 #include <functional>
 
 #include "hosts/keys/join.h"
-#include "hosts/balancer/haproxy.h"
 #include "hosts/node/master_host.h"
 #include "kvstore/admin/store_call.h"
 
@@ -21,11 +20,6 @@ base::Result<Target> host_target(const MasterHost& host, std::vector<std::string
 // Who is in it, as of now: it takes a majority.
 base::Result<etcdserverpb::MemberListResponse> members_of(const Target& store);
 base::Status remove_member(const Target& store, std::uint64_t id);
-// Sets the cluster's ID and the voters' API servers, as this node's member knows them.
-base::Status add_backends(const MasterHost& host, base::Millis timeout, HaproxyOptions* options);
-// The same for the voters of `list`, without the port of the PROXY protocol. Pure.
-base::Status add_backends(const etcdserverpb::MemberListResponse& list, std::uint16_t api_port,
-                          HaproxyOptions* options);
 // Tells the cluster where this host's master listens to the others.
 base::Status update_peer_url(const MasterHost& host);
 // Whether the cluster tells its clients where this host's master listens to them; NotFound.

@@ -15,11 +15,9 @@
 #include "hosts/settings/config_lines.h"
 #include "hosts/system/own_address.h"
 #include "hosts/system/remove_tree.h"
-#include "hosts/operations/separate_hosts.h"
 #include "hosts/settings/settings.h"
 #include "hosts/settings/convergence.h"
 #include "hosts/settings/trial.h"
-#include "hosts/balancer/vip.h"
 #include "kvstore/admin/known_peers.h"
 
 namespace tools {
@@ -78,6 +76,10 @@ base::Result<hosts::Lifetimes> lifetimes_in(const std::vector<std::string>& sett
 }
 
 }  // namespace
+
+std::string separate_role(const std::string& directory) {
+    return base::read_file(directory + "/" + kRoleFile).value_or("");
+}
 
 std::string short_host_name() {
     char text[256] = {};
@@ -350,7 +352,7 @@ base::Status MasterHost::remove() const {
     TRY_VOID(set_vip_service(false));
     TRY_VOID(stop());
     std::error_code ec;
-    (void)remove_tree(vip_directory(*this));
+    (void)remove_tree(vip_directory());
     if (has_systemd())
         for (const auto& file : {unit_file(), drop_in_file(), unit_file() + ".d"})
             fs::remove(file, ec);

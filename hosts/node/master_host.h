@@ -38,6 +38,11 @@ struct HostOptions {
 inline constexpr const char* kJoining = "joining.pem";
 // There too (worker/pod_tunnel.h).
 inline constexpr const char* kPodTunnelSocket = "pods.sock";
+// There too, if `coxctl separate` has written the directory.
+inline constexpr const char* kRoleFile = "separate-role";
+
+// The command of `coxswain` for which `directory` was written, or "" for any other directory.
+std::string separate_role(const std::string& directory);
 
 bool has_systemd();
 // Without the domain.
@@ -68,6 +73,8 @@ class MasterHost {
     base::Status check_not_standby() const;
     const std::string& state() const { return options_.state; }
     std::string data_dir() const { return options_.state + "/data"; }
+    // For the files and logs of `coxctl vip`.
+    std::string vip_directory() const { return options_.state + "/vip"; }
     std::string config_file() const { return files_.path("config.yaml"); }
     // What that file and kOverridesFile say now.
     base::Result<Spec> settings() const;

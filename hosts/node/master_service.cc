@@ -10,7 +10,6 @@
 
 #include "base/file.h"
 #include "base/program.h"
-#include "hosts/balancer/vip.h"
 #include "hosts/node/config_check.h"
 #include "hosts/node/master_host.h"
 #include "hosts/node/systemd_unit.h"
@@ -114,9 +113,9 @@ base::Status MasterHost::write_drop_in() const {
         TRY_VOID(base::make_directories(directory, 0700));
     TRY_VOID(base::make_directories(unit_file() + ".d"));
     // The VIP's service runs what it finds there, with more privileges than the server has.
-    TRY_VOID(base::make_directories(vip_directory(*this), 0700));
+    TRY_VOID(base::make_directories(vip_directory(), 0700));
     return base::write_file_atomic(drop_in_file(),
-                                   paths_drop_in(data, directories, vip_directory(*this)));
+                                   paths_drop_in(data, directories, vip_directory()));
 }
 
 // The server rejects a repeated key. Two kinds are not the operator's to fix: those that an earlier
@@ -176,22 +175,25 @@ base::Status MasterHost::restart_with(const std::string& config) const {
 
 base::Status MasterHost::set_vip_service(bool is_wanted) const {
     const std::string coxctl = fs::path(server_program()).replace_filename("coxctl");
-    if (is_wanted) TRY_VOID(base::make_directories(vip_directory(*this), 0700));
+    if (is_wanted) TRY_VOID(base::make_directories(vip_directory(), 0700));
     if (has_systemd()) {
         const std::string name = unit() + "-vip.service", file = kUnits + name;
         if (is_wanted) {
             TRY_VOID(base::write_file_atomic(
-                file, vip_unit(coxctl, options_.directory, vip_directory(*this))));
+                file, vip_unit(coxctl, options_.directory, vip_directory())));
             return run_in_shell("systemctl enable --quiet --now " + name);
         }
         if (::access(file.c_str(), F_OK) != 0) return {};
         TRY_VOID(run_in_shell("systemctl disable --quiet --now " + name));
         return ::unlink(file.c_str()) == 0 ? base::Status() : base::errno_error(errno, file);
     }
-    const Daemon service("coxctl vip", vip_directory(*this));
+    const Daemon service("coxctl vip", vip_directory());
     if (!is_wanted) {
         TRY_VOID(service.stop(SIGTERM));
-        return release_vip(*this);
+        // A killed service has left them behind. keepalived goes first, so that the VIP moves.
+        for (const std::string name : {"keepalived", "haproxy"})
+            TRY_VOID(Daemon(name, vip_directory() + "/" + name).stop(SIGTERM));
+        return {};
     }
     if (service.pid() != 0) return {};
     return service.start({coxctl, "vip", "--dir", options_.directory});

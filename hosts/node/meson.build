@@ -4,6 +4,7 @@ sources += files(
   'config_check.cc',
   'host_api.cc',
   'host_store.cc',
+  'join_options.cc',
   'live_cluster.cc',
   'master_host.cc',
   'master_service.cc',

@@ -31,41 +31,6 @@ constexpr base::Millis kReadyTimeout{60'000};
 constexpr base::Millis kCallTimeout{10'000};
 constexpr base::Millis kOthersJoin{5000};
 constexpr std::chrono::minutes kOperationTime{10};
-// Certificates hold from five minutes before they were made.
-constexpr std::int64_t kMostClockSeconds = 120;
-
-// The cluster's authority, whose digest is --ca-hash. Nobody else is believed.
-base::Result<std::string> find_authority(const std::string& api, const std::string& ca_hash) {
-    net::ClientTls anybody;
-    anybody.skip_verify = true;
-    auto answer = http_call(api + std::string(hosts::kAuthorityPath), anybody, kCallTimeout);
-    if (!answer) return answer.error().with_context(api);
-    if (answer->status != 200)
-        return base::unavailable(
-            fmt::format("{} is not a control-plane node created by coxctl init or join: {}", api,
-                        answer->text()));
-    TRY(const auto told, hosts::decode_authority(answer->text()));
-    const std::int64_t ahead = std::time(nullptr) - told.time;
-    if (std::abs(ahead) > kMostClockSeconds)
-        return base::Error(
-            base::Code::kFailedPrecondition,
-            fmt::format(
-                "this host's clock is {} minutes {} the cluster's; correct it and try again",
-                std::abs(ahead) / 60, ahead > 0 ? "ahead of" : "behind"));
-    constexpr std::string_view kEnd = "-----END CERTIFICATE-----\n";
-    for (std::size_t at = 0; at < told.certificates.size();) {
-        const auto end = told.certificates.find(kEnd, at);
-        if (end == std::string::npos) break;
-        const std::string one = told.certificates.substr(at, end + kEnd.size() - at);
-        const auto digest = hosts::fingerprint(one);
-        if (digest && *digest == ca_hash) return one;
-        at = end + kEnd.size();
-    }
-    return base::Error(base::Code::kPermissionDenied,
-                       api +
-                           " presents a CA that does not match --ca-hash: it is a different "
-                           "cluster, or the connection is being intercepted");
-}
 
 // What this host asks with; the same when it asks again.
 base::Result<net::CertificateRequest> own_request(const MasterHost& host) {
@@ -255,15 +220,6 @@ base::Status wait_until_known(const MasterHost& host, const Target& store, std::
     }
 }
 
-base::Result<std::string> api_of(const std::string& text) {
-    const std::string url = text.starts_with("https://") ? text : "https://" + text;
-    TRY(net::Endpoint endpoint, net::Endpoint::parse(url));
-    const bool has_port =
-        url.find(':', url.rfind(']') == url.npos ? 8 : url.rfind(']')) != url.npos;
-    if (!has_port) endpoint.port = 6443;
-    return "https://" + endpoint.to_string();
-}
-
 void describe(const MasterHost& host, const JoinOptions& options, const std::string& api) {
     fmt::print(
         "fetch a certificate and the cluster's keys from {} into {}\n"
@@ -277,19 +233,13 @@ void describe(const MasterHost& host, const JoinOptions& options, const std::str
 
 }  // namespace
 
-base::Result<ApiEndpoint> verify_cluster(const JoinOptions& options) {
-    ApiEndpoint out;
-    TRY(out.url, api_of(options.api));
-    TRY(out.tls.ca.pem, find_authority(out.url, options.ca_hash));
-    return out;
-}
-
 base::Status join_host(const JoinOptions& options) {
-    TRY(const std::string api, api_of(options.api));
+    TRY(const std::string api, api_url_of(options));
     HostOptions wanted = options.host;
     if (options.standby) wanted.follows.emplace();
     TRY(MasterHost host, MasterHost::plan(std::move(wanted), {}, api));
-    TRY(const std::string authority, find_authority(api, options.ca_hash));
+    TRY(const ApiEndpoint verified, verify_cluster(options));
+    const std::string& authority = verified.tls.ca.pem;
     say("{} at {} {} the cluster at {}", host.name(), host.address(),
         options.standby ? "is becoming a standby of" : "is joining", api);
     if (options.dry_run) return describe(host, options, api), base::Status();

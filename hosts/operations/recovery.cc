@@ -11,6 +11,7 @@
 #include "base/random.h"
 #include "base/seal.h"
 #include "hosts/agent/staged_restore.h"
+#include "hosts/backup/snapshot_contents.h"
 #include "hosts/balancer/vip.h"
 #include "hosts/doctor/doctor.h"
 #include "hosts/engine/joint_change.h"
@@ -160,28 +161,6 @@ base::Result<std::string> given_key(std::string text) {
         return base::invalid_argument(
             "--cluster-key: expected the path of a cluster.key file, or its contents");
     return *key;
-}
-
-base::Result<std::string> keyring_in(const std::string& path) {
-    TRY(const auto file, kvstore::SnapshotFile::open(path));
-    std::string out;
-    TRY_VOID(file->for_each_version([&out](const kvstore::SnapshotFile::Version& version) {
-        if (version.record.key == hosts::kKeyringKey)
-            out = version.is_deletion ? std::string() : std::string(version.record.value);
-        return base::Status();
-    }));
-    if (out.empty())
-        return base::invalid_argument(path +
-                                      " contains no cluster CAs or keys, because coxctl init did "
-                                      "not create its cluster; use coxctl snapshot restore, or "
-                                      "coxctl init --from-snapshot for a kubeadm cluster");
-    return out;
-}
-
-base::Result<kvstore::SnapshotSummary> verify_snapshot(const std::string& path) {
-    TRY(const auto file, kvstore::SnapshotFile::open(path));
-    if (!file->has_checksum()) return base::data_loss(path + " is truncated: it has no checksum");
-    return file->summary();
 }
 
 std::string safety_snapshot_path(const MasterHost& host, std::string_view change) {

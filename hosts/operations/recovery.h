@@ -7,10 +7,6 @@
 
 #include "hosts/node/master_host.h"
 
-namespace kvstore {
-struct SnapshotSummary;
-}
-
 namespace tools {
 
 struct RecoveryOptions {
@@ -36,9 +32,5 @@ base::Status restore_data(const MasterHost& host, const std::string& snapshot);
 std::string safety_snapshot_path(const MasterHost& host, std::string_view change);
 // Decodes RecoveryOptions::cluster_key.
 base::Result<std::string> given_key(std::string text);
-// The snapshot's sealed keyring. Any thread.
-base::Result<std::string> keyring_in(const std::string& path);
-// Checks the snapshot's checksum, and reads all its records. Any thread.
-base::Result<kvstore::SnapshotSummary> verify_snapshot(const std::string& path);
 
 }  // namespace tools

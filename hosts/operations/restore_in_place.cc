@@ -6,6 +6,7 @@
 #include "base/bytes.h"
 #include "base/file.h"
 #include "base/random.h"
+#include "hosts/backup/snapshot_contents.h"
 #include "hosts/engine/joint_change.h"
 #include "hosts/node/config_check.h"
 #include "hosts/node/host_store.h"

@@ -11,7 +11,6 @@ namespace tools {
 // the current data is saved. If an earlier call got further than that, this one only completes it.
 base::Status restore_in_place(const RecoveryOptions& options);
 
-inline constexpr const char* kRestoreCommand = "coxctl restore --in-place";
 // Ends the recorded restore, on any node. If a member has committed it, it can only be resumed.
 // Otherwise it is discarded, because the cluster has accepted writes since.
 base::Status end_restore(const MasterHost& host, const RollingOptions& options);

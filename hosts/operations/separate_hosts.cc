@@ -24,7 +24,6 @@
 namespace tools {
 namespace {
 
-constexpr const char* kRoleFile = "separate-role";
 constexpr const char* kSharedFile = "cluster.yaml";
 
 // What is written for one process.
@@ -300,10 +299,6 @@ base::Result<ProcessDirectory> empty_process_directory(const ProcessRequest& req
 }
 
 }  // namespace
-
-std::string separate_role(const std::string& directory) {
-    return base::read_file(directory + "/" + kRoleFile).value_or("");
-}
 
 base::Status init_separate_cluster(const SeparateClusterOptions& options) {
     const auto members = initial_members_of(options.stores);

@@ -14,9 +14,6 @@ namespace tools {
 
 class MasterHost;
 
-// The command of `coxswain` for which `directory` was written, or "" for any other directory.
-std::string separate_role(const std::string& directory);
-
 struct SeparateClusterOptions {
     std::string directory;               // of this host's datastore member
     std::string name;                    // of that member; empty for the hostname

@@ -22,6 +22,9 @@ struct RolloutRecord {
 };
 BOOST_DESCRIBE_STRUCT(RolloutRecord, (), (id, command, source, to, resets_overrides, restarts_all))
 
+// A key of StoredSpec::unfinished.
+inline constexpr const char* kRestoreCommand = "coxctl restore --in-place";
+
 struct StoredSpec {
     Spec spec;
     std::int64_t version = 1;  // counts its changes

@@ -1,7 +1,7 @@
 #pragma once
 // What the commands do with this host's worker. Blocking; main thread.
 
-#include "hosts/operations/join_host.h"
+#include "hosts/node/join_options.h"
 #include "hosts/worker/layout.h"
 
 namespace tools {

@@ -11,9 +11,8 @@ ALLOWED = {
     "net": {"net", "base"},
     "raft": {"raft", "base", "net"},
     "kvstore": {"kvstore", "raft", "net", "base"},
-    "hosts": {"hosts", "kvstore", "net", "base"},
+    "hosts": {"hosts", "client", "api", "kvstore", "net", "base"},
     "hosts/upstream_flags": {"hosts", "api", "base"},
-    "hosts/lifecycle": {"hosts", "client", "api", "kvstore", "net", "base"},
     "api": {"api", "base"},
     "schema": {"schema", "api", "base"},
     "kinds": {"kinds", "schema", "api", "base"},
@@ -23,13 +22,13 @@ ALLOWED = {
     "scheduler": {"scheduler", "client", "schema", "api", "net", "base"},
     "hollow": {"hollow", "scheduler", "client", "schema", "api", "net", "base"},
     "simulate": {"simulate", "net", "hollow", "apiserver", "controllers", "scheduler", "kinds", "client", "schema", "api", "kvstore", "base"},
-    "top": {"top", "client", "net", "base"},
 }
 ALLOWED["tools"] = {"tools", *ALLOWED}
+# The folders of hosts/, of which each may include only those that its meson.build lists earlier.
+HOST_LAYERS = re.findall(r"^subdir\('(\w+)'\)", (ROOT / "hosts/meson.build").read_text(), re.M)
 # Folders that only these others may include.
 USERS = {
-    "hosts/lifecycle/": ("tools/",),
-    "kvstore/admin/": ("hosts/lifecycle/", "tools/"),
+    "kvstore/admin/": ("hosts/", "tools/"),
     "tools/coxswain/": (),
     "tools/coxctl/": (),
 }
@@ -52,6 +51,10 @@ def room_of(path):
     return path.split("/")[0]
 
 
+def host_layer(path):
+    return HOST_LAYERS.index(path.split("/")[1])
+
+
 for file in sorted(file for room in ALLOWED for file in (ROOT / room).rglob("*")):
     name = str(file.relative_to(ROOT))
     room = room_of(name)
@@ -70,10 +73,12 @@ for file in sorted(file for room in ALLOWED for file in (ROOT / room).rglob("*")
             faults["arrows"].append(f"{name} includes {include}: {room}/ may not use {target}/")
         if room == "raft" and target == "net" and not name.startswith("raft/transport"):
             faults["arrows"].append(f"{name} includes {include}: raft/ uses net/ in its transport only")
-        if room in ("apiserver", "hosts") and target == "kvstore" and include not in CLIENT_SIDE and not name.startswith("hosts/lifecycle/"):
+        if room == "apiserver" and target == "kvstore" and include not in CLIENT_SIDE:
             faults["arrows"].append(f"{name} includes {include}: {room}/ sees the store through its client only")
-        if name.startswith("hosts/lifecycle/") and target == "kvstore" and not include.startswith(("kvstore/admin/", "kvstore/backup/", "kvstore/errors.h", *CLIENT_SIDE)):
-            faults["arrows"].append(f"{name} includes {include}: hosts/lifecycle/ uses the datastore through kvstore/admin/ and kvstore/backup/ only")
+        if room == "hosts" and target == "kvstore" and not include.startswith(("kvstore/admin/", "kvstore/backup/", "kvstore/errors.h", *CLIENT_SIDE)):
+            faults["arrows"].append(f"{name} includes {include}: hosts/ uses the datastore through its client, kvstore/admin/ and kvstore/backup/ only")
+        if room == target == "hosts" and host_layer(include) > host_layer(name):
+            faults["arrows"].append(f"{name} includes {include}, which is in a higher layer of hosts/meson.build")
     if room != "tools" and "<CLI/" in text:
         faults["arrows"].append(f"{name} includes CLI11: command lines belong in tools/")
     if room in SIMULATED and (banned := BANNED_IN_SIMULATED.search(text)):

@@ -16,6 +16,7 @@
 #include "hosts/balancer/wake_clients.h"
 #include "tools/coxctl/host_commands.h"
 #include "tools/coxctl/store_client.h"
+#include "hosts/balancer/backends.h"
 
 namespace tools {
 

@@ -211,7 +211,7 @@ base::Status wait_for_vip(const MasterHost& host, const std::string& url) {
     });
     if (ready) return {};
     for (const char* log : {"/haproxy/log", "/keepalived/log"})
-        say("{}", base::read_file(vip_directory(host) + log).value_or("").substr(0, 2000));
+        say("{}", base::read_file(host.vip_directory() + log).value_or("").substr(0, 2000));
     return ready.error().with_context("--vip");
 }
 

@@ -2,6 +2,7 @@
 
 #include "api/ip.h"
 #include "base/clock.h"
+#include "hosts/balancer/backends.h"
 #include "hosts/balancer/haproxy_sync.h"
 #include "hosts/node/host_store.h"
 #include "kvstore/admin/known_peers.h"
