@@ -20,6 +20,15 @@ struct NodeEvictionSettings {
     bool honors_standing_leases = false;  // api/standing_lease.h
 };
 
+// As kube-controller-manager's flags --horizontal-pod-autoscaler-….
+struct AutoscalerOptions {
+    base::Millis sync_period{15 * 1000};
+    double tolerance = 0.1;
+    std::chrono::seconds downscale_stabilization{300};
+    std::chrono::seconds cpu_initialization_period{300};
+    std::chrono::seconds initial_readiness_delay{30};
+};
+
 inline constexpr base::Millis kDefaultSigningDuration = std::chrono::hours(24 * 365);
 
 struct Settings {

@@ -150,7 +150,8 @@ void print_flags(const CLI::App& app) {
                 {positional ? o->get_name() : fmt::format("{}", fmt::join(names_of(*o), ", ")),
                  takes_value(*o) && !positional ? value_of(*o) : "", default_of(*o),
                  o->get_envname(),
-                 o->get_description() + (o->get_required() ? " (required)" : "")});
+                 o->get_description() + (o->get_required() ? " (required)" : ""),
+                 o->get_group() == "Options" ? "" : o->get_group()});
         }
     for (const auto* sub : commands_of(app))
         print_flags(*sub);

@@ -7,7 +7,8 @@
 //   PROGRAM __manual DIRECTORY          writes a page for the program, and one for each command
 //   PROGRAM __flags                     tab-separated lines for tools/generate_reference.py:
 //                                       per command, its name and description; per flag, the
-//                                       command, names, value, default, variable and description
+//                                       command, names, value, default, variable, description
+//                                       and heading
 
 #include <string>
 #include <string_view>

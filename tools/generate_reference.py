@@ -82,6 +82,7 @@ class Flag:
     default: str
     variable: str
     help: str
+    group: str
 
 
 @dataclasses.dataclass(frozen=True)
@@ -153,11 +154,15 @@ def command_page(binary: pathlib.Path) -> str:
         by_command: dict[str, list[Flag]] = {}
         for flag in flags:
             by_command.setdefault(first.setdefault(flag, name) if flag.names.startswith("-") else name, []).append(flag)
-        rows = [
-            [code(f"{flag.names} {flag.value}".strip()), escaped(flag.help), code(flag.default), code(flag.variable)]
-            for flag in by_command.pop(name, [])
-        ]
-        if rows:
+        own = by_command.pop(name, [])
+        for group in dict.fromkeys(flag.group for flag in own):
+            rows = [
+                [code(f"{f.names} {f.value}".strip()), escaped(f.help), code(f.default), code(f.variable)]
+                for f in own
+                if f.group == group
+            ]
+            if group:
+                blocks.append(f"### {group}")
             blocks.append(table(["Flag or argument", "Description", "Default", "Environment variable"], rows))
         for other, shared in by_command.items():
             names = ", ".join(code(re.findall(r"--[\w-]+", flag.names)[0]) for flag in shared)

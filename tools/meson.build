@@ -2,9 +2,8 @@
 describe_lib = static_library('describe', 'describe.cc', override_options: small, dependencies: [base_dep, dep_cli])
 
 sources = files(
-  'coxswain/api_config.cc', 'coxswain/auto_tls.cc', 'coxswain/config.cc', 'coxswain/config_file.cc', 'coxswain/config_flags.cc',
-  'coxswain/control_config.cc', 'coxswain/upstream_program.cc', 'coxswain/etcd_program.cc', 'coxswain/flag_values.cc',
-  'coxswain/hollow_config.cc', 'coxswain/store_config.cc')
+  'coxswain/auto_tls.cc', 'coxswain/config.cc', 'coxswain/config_checks.cc', 'coxswain/flags.cc', 'coxswain/metric_settings.cc',
+  'coxswain/upstream_program.cc', 'coxswain/etcd_program.cc')
 flags_lib = static_library('flags', joined ? run_command(join, sources, check: true).stdout().strip().split('\n') : sources,
   override_options: small, dependencies: [hosts_dep, dep_cli])
 sources = files(

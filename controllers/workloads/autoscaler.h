@@ -10,17 +10,9 @@
 #include "api/proto/autoscaling_v2.pb.h"
 #include "client/controller.h"
 #include "client/events.h"
+#include "controllers/settings.h"
 
 namespace controllers {
-
-// As kube-controller-manager's flags --horizontal-pod-autoscaler-….
-struct AutoscalerOptions {
-    base::Millis sync_period{15 * 1000};
-    double tolerance = 0.1;
-    std::chrono::seconds downscale_stabilization{300};
-    std::chrono::seconds cpu_initialization_period{300};
-    std::chrono::seconds initial_readiness_delay{30};
-};
 
 struct ScaleDecision {
     std::int32_t replicas = 0;

@@ -29,8 +29,8 @@ base::Result<Spec> requested_spec(const json::value& request) {
 }
 
 // The server cannot widen its own sandbox, and would notice only at the next snapshot.
-base::Status check_snapshot_dir(const Spec& settings) {
-    fs::path path = setting_of(settings, "snapshot-dir");
+base::Status check_snapshot_dir(const Config& config) {
+    fs::path path = config.store.snapshot_dir;
     if (!path.is_absolute()) return {};
     for (std::error_code ignored; !fs::exists(path, ignored) && path.has_relative_path();)
         path = path.parent_path();
@@ -43,17 +43,15 @@ base::Status check_snapshot_dir(const Spec& settings) {
 
 // `file` is the new config.yaml.
 base::Status check_encryption_change(const RunningNode& node, const std::string& file) {
-    const std::string key = "encryption-provider-config";
-    TRY(const Settings running, parse_settings(node.config, "config.yaml"));
-    if (struct stat info{}; !running.is_true(key + "-automatic-reload") &&
-                            ::stat(running.text(key).c_str(), &info) == 0 &&
+    const auto& running = node.values.api.encryption;
+    if (struct stat info{}; !running.automatic_reload && ::stat(running.file.c_str(), &info) == 0 &&
                             double(info.st_mtime) > base::process_start_time() + 1)
-        return base::invalid_argument(running.text(key) +
+        return base::invalid_argument(running.file +
                                       " has changed since the server started; run coxctl restart");
     // An unconfirmed trial would return to this one.
     TRY(const std::string text, ConfigTrial(node.options.directory).confirmed());
-    TRY(const Settings confirmed, parse_settings(text, "config.yaml"));
-    for (const auto& current : std::set{running.text(key), confirmed.text(key)})
+    TRY(const Config confirmed, parse_config(text, "config.yaml"));
+    for (const auto& current : std::set{running.file, confirmed.api.encryption.file})
         TRY_VOID(inspect_config(file, kBesideEncryption + current));
     return {};
 }
@@ -64,6 +62,8 @@ NodeResult read_node_config(const RunningNode& node, const json::value& /*reques
     TRY(const std::string config, base::read_file(node.host.config_file()));
     TRY(const std::string confirmed, ConfigTrial(node.options.directory).confirmed());
     TRY(const Spec overrides, read_overrides(node.options.directory));
+    const std::string file = node.host.files().path(kOverridesFile);
+    TRY_VOID(check_settings_text(base::read_file(file).value_or(""), file));
     return json::value_from(NodeConfig{config, confirmed, node.options.directory, node.host.state(),
                                        node.follower->bases(), overrides});
 }
@@ -81,10 +81,9 @@ NodeResult check_node_config(const RunningNode& node, const json::value& request
     TRY(const std::string config, merge_spec(std::string(request.at("config").as_string()),
                                              {resolve_spec(spec, {node.options.directory, ""}),
                                               resolve_spec(spec, {scratch, ""})}));
-    TRY(const Spec settings, parse_spec(config, "config.yaml"));
+    TRY(const Config settings, parse_config(config, "config.yaml"));
     TRY_VOID(check_snapshot_dir(settings));
-    if (setting_of(settings, "vip") != setting_of(node.settings, "vip"))
-        TRY_VOID(check_vip(settings));
+    if (settings.store.vip != node.values.store.vip) TRY_VOID(check_vip(settings));
     TRY_VOID(base::write_file_atomic(scratch + "/config.yaml", config, 0600));
     if (request.as_object().contains("changesEncryption"))
         TRY_VOID(check_encryption_change(node, scratch + "/config.yaml"));

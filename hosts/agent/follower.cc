@@ -39,7 +39,7 @@ base::Result<std::unique_ptr<SpecFollower>> SpecFollower::open(MasterHost host,
     const Spec own = parse_spec(out->running_, "").value_or(Spec());  // catch_up() reports errors
     Spec missed = out->applied_.bases[0];
     for (const auto& [key, values] : own)
-        if (setting_of(own, key).starts_with(out->paths_.directory + kInstalledFiles))
+        if (comma_separated(values).starts_with(out->paths_.directory + kInstalledFiles))
             missed[key] = values;
     if (missed != out->applied_.bases[0]) out->applied_.bases.push_back(std::move(missed));
     // The rollout of an earlier release may have restarted it into this one.

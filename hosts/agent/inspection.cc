@@ -39,16 +39,6 @@ namespace {
 
 constexpr std::size_t kMaxProbes = 128;  // each has a thread
 
-// Their files must have the same content on all nodes.
-constexpr std::string_view kPolicyFileKeys[] = {"admission-control-config-file",
-                                                "audit-policy-file",
-                                                "authentication-config",
-                                                "authorization-config",
-                                                "encryption-provider-config",
-                                                "oidc-ca-file",
-                                                "scheduler-config",
-                                                "token-auth-file"};
-
 // In a form that is equal on nodes that behave the same.
 base::Result<TextByName> comparable_settings(const RunningNode& node) {
     TRY(const std::string cluster_key, node.host.files().cluster_key());
@@ -61,14 +51,15 @@ base::Result<TextByName> comparable_settings(const RunningNode& node) {
     for (const auto& [key, values] : node.settings) {
         if (may_differ(key)) continue;
         out[key] = portable(show_setting(node.settings, key));
-        if (std::ranges::count(kPolicyFileKeys, key) == 0) continue;
-        const auto content = base::read_file(setting_of(node.settings, key));
+        if (content_of(key) != Content::kPolicy && content_of(key) != Content::kPublicPolicy)
+            continue;
+        const auto content = base::read_file(comma_separated(values));
         // Keyed, so that a support bundle does not help to guess a token.
         const std::string digest = base::sha256(portable(content.value_or("")) + cluster_key);
         out[key] = content ? "a file with digest " + base::hex_encode(digest).substr(0, 8)
                            : "an unreadable file";
     }
-    const auto api = net::Endpoint::parse(setting_of(node.settings, "listen-api"));
+    const auto api = net::Endpoint::parse(node.values.api.listen_api);
     out["listen-api"] = api && is_everywhere(api->host) ? "all addresses" : "one address";
     return out;
 }
@@ -78,11 +69,8 @@ std::vector<CertificateReport> certificate_facts(const RunningNode& node) {
     const hosts::HostFiles& files = node.host.files();
     std::set<std::string> paths{files.master(), files.kubelet_client(), files.authority(),
                                 files.users_authority()};
-    for (const char* key :
-         {"cert-file", "peer-cert-file", "tls-cert-file", "proxy-client-cert-file",
-          "kubelet-client-certificate", "requestheader-client-ca-file", "cluster-signing-cert-file",
-          "root-ca-file"})
-        paths.insert(setting_of(node.settings, key));
+    for (const auto& [key, values] : node.settings)
+        if (content_of(key) == Content::kCertificate) paths.insert(values.begin(), values.end());
     paths.erase("");
     std::vector<CertificateReport> out;
     for (const auto& path : paths) {
@@ -150,9 +138,8 @@ bool lacks_file(const std::string& directory, std::string_view suffix) {
     return !ec || ::access(directory.c_str(), F_OK) != 0;
 }
 
-std::string full_audit_disk(const Spec& settings) {
-    const std::string directory =
-        std::filesystem::path(setting_of(settings, "audit-log-path")).parent_path();
+std::string full_audit_disk(const Config& config) {
+    const std::string directory = std::filesystem::path(config.api.audit.path).parent_path();
     const base::DiskSpace space = base::disk_space(directory);
     const bool is_full = space.free < std::min<std::uint64_t>(space.total / 10, 16 << 20);
     return is_full ? directory : "";
@@ -200,7 +187,7 @@ BackupReport backup_report(const RunningNode& node) {
 NodeResult report_node(const RunningNode& node, const json::value& /*request*/) {
     const ConfigTrial trial(node.options.directory);
     const auto on_disk = node.host.settings();
-    const std::string vip = node.host.is_standby() ? "" : setting_of(node.settings, "vip");
+    const std::string vip = node.host.is_standby() ? "" : node.values.store.vip;
     NodeReport out{
         .process = node.process,
         .api = node.host.api_url(),
@@ -215,7 +202,7 @@ NodeResult report_node(const RunningNode& node, const json::value& /*request*/) 
         .vip = vip.empty() ? "" : vip_problem(node.host),
         .holds_vip = !vip.empty() && may_be_own(hosts::canonical_ip(vip)),
         .starts_at_boot = !has_service_manager() || node.host.starts_at_boot(!vip.empty()),
-        .full_audit_disk = full_audit_disk(node.settings),
+        .full_audit_disk = full_audit_disk(node.values),
         .exposed = exposed_files(node.host.files())};
     TRY(out.settings, comparable_settings(node));
     for (const auto& [key, values] : node.overrides)
@@ -244,9 +231,9 @@ NodeResult probe_links(const RunningNode& /*node*/, const json::value& request) 
 
 NodeResult probe_servers(const RunningNode& node, const json::value& request) {
     const base::Millis timeout(request.at("timeout").as_int64());
-    TRY(std::vector<ServerProbe> probes, issuer_probes(node.settings));
+    TRY(std::vector<ServerProbe> probes, issuer_probes(node.values));
     // Behind an egress proxy, a direct connection proves nothing.
-    if (!node.settings.contains("egress-selector-config-file"))
+    if (node.values.api.egress_file.empty())
         for (const auto& webhook : request.at("webhooks").as_array())
             probes.push_back(json::value_to<ServerProbe>(webhook));
 
@@ -256,7 +243,7 @@ NodeResult probe_servers(const RunningNode& node, const json::value& request) {
     results.reserve(probes.size());
     for (const ServerProbe& probe : probes)
         results.push_back(
-            std::async(std::launch::async, probe_server, probe, std::cref(node.settings), timeout));
+            std::async(std::launch::async, probe_server, probe, std::cref(node.values), timeout));
     ProbeReport out;
     for (std::size_t i = 0; i < probes.size(); ++i) {
         const base::Status result = results[i].get();

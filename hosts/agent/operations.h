@@ -18,6 +18,7 @@ struct RunningNode {
     MasterHost host;
     std::string config;  // config.yaml
     Spec settings;       // with the overrides
+    Config values;       // what those mean
     Spec overrides;
     std::string process;  // random
     NodeAgent::Options options;

@@ -11,15 +11,13 @@
 
 namespace tools {
 
-base::Status probe_server(const ServerProbe& probe, const Spec& settings, base::Millis timeout) {
+base::Status probe_server(const ServerProbe& probe, const Config& config, base::Millis timeout) {
     net::ClientTls tls;
     tls.ca.pem = probe.ca;
     tls.server_name = probe.server_name;
-    const net::HttpsProxySettings https{setting_of(settings, "https-proxy"),
-                                        setting_of(settings, "no-proxy")};
-    TRY(const auto proxy, https.or_environment().proxy());
+    TRY(const auto proxy, config.api.proxy().or_environment().proxy());
     const auto response = http_call(probe.url, tls, timeout, "", "GET",
-                                    probe.server_name.empty() ? proxy : pod_tunnel_proxy(settings));
+                                    probe.server_name.empty() ? proxy : pod_tunnel_proxy(config));
     if (probe.issuer.empty()) {
         // That alert comes from a server that we have verified.
         if (response || response.error().message.find("certificate required") != std::string::npos)
@@ -35,19 +33,20 @@ base::Status probe_server(const ServerProbe& probe, const Spec& settings, base::
     return base::unavailable(probe.url + " is not the discovery document of that issuer");
 }
 
-base::Result<std::vector<ServerProbe>> issuer_probes(const Spec& settings) {
+base::Result<std::vector<ServerProbe>> issuer_probes(const Config& config) {
+    const auto& options = config.api.authentication;
     std::vector<ServerProbe> out;
-    if (const std::string url = setting_of(settings, "oidc-issuer-url"); !url.empty()) {
+    if (const std::string& url = options.oidc.issuer_url; !url.empty()) {
         out.push_back({.issuer = url});
-        if (const std::string file = setting_of(settings, "oidc-ca-file"); !file.empty()) {
+        if (const std::string& file = options.oidc.ca_file; !file.empty()) {
             TRY(out.back().ca, base::read_file(file));
         }
     }
-    if (const std::string file = setting_of(settings, "authentication-config"); !file.empty()) {
+    if (const std::string& file = options.config_file; !file.empty()) {
         TRY(const std::string text, base::read_file(file));
-        const auto config = api::parse_yaml(text);
-        if (!config) return config.error().with_context(file);
-        for (const auto& jwt : array_at(*config, "/jwt"))
+        const auto yaml = api::parse_yaml(text);
+        if (!yaml) return yaml.error().with_context(file);
+        for (const auto& jwt : array_at(*yaml, "/jwt"))
             if (string_at(jwt, "/issuer/egressSelectorType").empty())
                 out.push_back({.url = string_at(jwt, "/issuer/discoveryURL"),
                                .ca = string_at(jwt, "/issuer/certificateAuthority"),

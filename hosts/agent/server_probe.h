@@ -6,7 +6,7 @@
 #include <vector>
 
 #include "base/loop.h"
-#include "hosts/settings/spec.h"
+#include "hosts/settings/config.h"
 
 namespace tools {
 
@@ -22,9 +22,9 @@ BOOST_DESCRIBE_STRUCT(ServerProbe, (), (url, ca, server_name))
 
 // Sends one GET without credentials. Except for an issuer, any response is a success.
 // It uses the HTTPS proxy where an API server with these settings would.
-base::Status probe_server(const ServerProbe& probe, const Spec& settings, base::Millis timeout);
+base::Status probe_server(const ServerProbe& probe, const Config& config, base::Millis timeout);
 
 // The OIDC issuers that an API server with these settings calls without an egress proxy.
-base::Result<std::vector<ServerProbe>> issuer_probes(const Spec& settings);
+base::Result<std::vector<ServerProbe>> issuer_probes(const Config& config);
 
 }  // namespace tools

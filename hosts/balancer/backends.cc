@@ -16,9 +16,8 @@ base::Status add_backends(const MasterHost& host, base::Millis timeout, HaproxyO
     store.timeout = timeout;
     TRY(const auto list, call_at<pb::MemberListResponse>(store, "/etcdserverpb.Cluster/MemberList",
                                                          pb::MemberListRequest()));
-    TRY(const Spec settings, host.settings());
-    options->proxy_protocol_port = std::uint16_t(
-        std::strtoul(setting_of(settings, "proxy-protocol-port").c_str(), nullptr, 0));
+    TRY(const Config config, host.config());
+    options->proxy_protocol_port = config.api.proxy_protocol_port;
     return add_backends(list, api.port, options);
 }
 

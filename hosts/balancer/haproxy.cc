@@ -13,6 +13,7 @@
 #include "base/bytes.h"
 #include "base/file.h"
 #include "base/sha256.h"
+#include "hosts/settings/setting.h"
 
 namespace tools {
 
@@ -392,9 +393,9 @@ std::string keepalived_config(const KeepalivedOptions& options) {
 
 base::Result<std::chrono::milliseconds> parse_patience(const char* flag,
                                                        const std::string& text) {
-    TRY(const auto patience, base::parse_duration(flag, text));
-    if (patience.count() < 30)
-        return base::invalid_argument(std::string(flag) + " must be at least 30ms");
+    std::chrono::milliseconds patience{};
+    if (const auto read = binding::duration(patience, kLeastPatience).read({text}); !read)
+        return read.error().with_context(flag);
     return patience;
 }
 

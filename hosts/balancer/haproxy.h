@@ -7,7 +7,7 @@
 #include <string>
 #include <vector>
 
-#include "base/result.h"
+#include "hosts/settings/config.h"
 
 namespace tools {
 
@@ -29,7 +29,7 @@ struct HaproxyOptions {
     bool rejects_other_clusters = true;
     // How long a master may be silent before its users go to the others. Where processors are short
     // a healthy one may be, too.
-    std::chrono::milliseconds patience{540};
+    std::chrono::milliseconds patience = kDefaultPatience;
     // It lets keepalived, on its host, know that it lives.
     bool with_keepalived = false;
     // The hosts that share the address, under the names that they have themselves: they tell each

@@ -88,18 +88,17 @@ base::Result<std::string> vip_bytes(const std::string& vip) {
     return bytes;
 }
 
-base::Result<VipSetup> vip_setup(const Spec& settings) {
-    const std::string vip = setting_of(settings, "vip");
+base::Result<VipSetup> vip_setup(const Config& config) {
+    const std::string& vip = config.store.vip;
     TRY(const std::string bytes, vip_bytes(vip));
-    TRY(const auto api, net::Endpoint::parse(setting_of(settings, "listen-api")));
+    TRY(const auto api, net::Endpoint::parse(config.api.listen_api));
     if (is_everywhere(api.host) || hosts::canonical_ip(api.host) == hosts::canonical_ip(vip))
         return base::invalid_argument(
             "the API server must listen on one other IP address (--address, listen-api)");
     VipSetup out;
     out.vrrp.address = fmt::format("{}/{}", vip, 8 * bytes.size());
     TRY(out.vrrp.interface, interface_for(bytes));
-    out.vrrp.router_id =
-        int(std::strtol(setting_of(settings, "vip-router-id").c_str(), nullptr, 0));
+    out.vrrp.router_id = config.store.vip_router_id;
     if (out.vrrp.router_id == 0) out.vrrp.router_id = std::max<int>(1, std::uint8_t(bytes.back()));
     out.vrrp.on_arrival =
         shell_word(fs::path(server_program()).replace_filename("coxctl").string()) +
@@ -157,16 +156,12 @@ class BalancerProcess {
     int reload_signal_;
 };
 
-base::Result<std::string> vip_haproxy_config(const MasterHost& host, const Spec& settings) {
-    const std::string vip = setting_of(settings, "vip"),
-                      patience = setting_of(settings, "vip-patience");
+base::Result<std::string> vip_haproxy_config(const MasterHost& host, const Config& config) {
     TRY(const auto api, net::Endpoint::parse(host.api_url()));
-    HaproxyOptions options{.bind = net::Endpoint{vip, api.port}.to_string(),
+    HaproxyOptions options{.bind = net::Endpoint{config.store.vip, api.port}.to_string(),
+                           .patience = config.store.vip_patience,
                            .user = default_haproxy_user(),
                            .source = hosts::canonical_ip(api.host)};
-    if (!patience.empty()) {
-        TRY(options.patience, parse_patience("vip-patience", patience));
-    }
     TRY_VOID(add_backends(host, base::Millis(500), &options));
     if (std::ranges::count(options.masters, host.name(), &NamedHost::name) == 0)
         return base::unavailable("this node is not a voting member");
@@ -194,8 +189,8 @@ class VipService {
 
     base::Status update(const std::string& host_directory) {
         TRY(const MasterHost host, MasterHost::open(host_directory));
-        TRY(const Spec settings, host.settings());
-        if (setting_of(settings, "vip").empty()) return stop();
+        TRY(const Config settings, host.config());
+        if (settings.store.vip.empty()) return stop();
         TRY(const VipSetup setup, vip_setup(settings));
         auto config = vip_haproxy_config(host, settings);
         if (auto last = base::read_file(haproxy_.path("config")); last && !config)
@@ -256,10 +251,10 @@ class VipService {
 
 }  // namespace
 
-base::Status check_vip(const Spec& settings) {
-    const std::string vip = setting_of(settings, "vip");
-    if (vip.empty() || settings.contains("standby")) return {};
-    const auto setup = vip_setup(settings);
+base::Status check_vip(const Config& config) {
+    const std::string& vip = config.store.vip;
+    if (vip.empty() || config.standby) return {};
+    const auto setup = vip_setup(config);
     return setup ? base::Status() : setup.error().with_context("--vip " + vip);
 }
 

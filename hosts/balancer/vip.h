@@ -14,9 +14,9 @@ inline constexpr const char* kVipOffLink =
     "it must be an unused address in one of this host's subnets";
 inline constexpr const char* kVipStopped = "coxctl vip is not running";
 
-// Whether this host could serve the VIP of the config.yaml `settings`, if that sets one: it is in
+// Whether this host could serve the VIP of `config`, if that sets one: it is in
 // the VIP's subnet, and has the two programs. Any thread.
-base::Status check_vip(const Spec& settings);
+base::Status check_vip(const Config& config);
 
 // InvalidArgument if a host responds at that address. Needs root.
 base::Status check_vip_is_free(const std::string& vip);

@@ -12,7 +12,7 @@
 #include "hosts/node/host_store.h"
 #include "hosts/node/live_cluster.h"
 #include "hosts/settings/convergence.h"
-#include "hosts/settings/setting_classes.h"
+#include "hosts/settings/hazards.h"
 #include "hosts/supervisor/quarantine.h"
 #include "hosts/system/network_probes.h"
 #include "hosts/system/own_address.h"
@@ -67,7 +67,7 @@ class Gatherer {
           prober_{{"", host.api_tls()},
                   std::chrono::steady_clock::now() + options.timeout - kExitTime} {}
 
-    Facts run(const Spec& settings) {
+    Facts run(const Config& config) {
         const auto nodes = find_members();
         if (!nodes) {
             facts_.members_error = nodes.error().message;
@@ -80,8 +80,8 @@ class Gatherer {
             members_.push_back({node.name, node, address_of(node.peer_url),
                                 address_of(node.client_url),
                                 node.is_learner ? "" : address_of(node.client_url, api.port)});
-        facts_.kubernetes = setting_of(settings, kReleaseKey);
-        if (const std::string vip = setting_of(settings, "vip"); !vip.empty())
+        facts_.kubernetes = config.release.text();
+        if (const std::string& vip = config.store.vip; !vip.empty())
             facts_.vip = net::Endpoint{vip, api.port}.to_string();
         if (options_.allows_for_latency) allow_for_latency();
         look_at_members();
@@ -374,7 +374,7 @@ class Gatherer {
 Facts gather_facts(const MasterHost& host, const DoctorOptions& options) {
     const Spec settings = host.settings().value_or(Spec());
     if (settings.contains("migration-etcd-server")) return {.on_etcd = true};
-    return Gatherer(host, options).run(settings);
+    return Gatherer(host, options).run(host.config().value_or(Config()));
 }
 
 }  // namespace tools

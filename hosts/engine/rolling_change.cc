@@ -47,7 +47,9 @@ base::Status change_stored_spec(const MasterHost& host,
         TRY_VOID(change(&stored));
         stored.note_former_issuers(before, std::time(nullptr));
         stored.write_to(keyring);
-        move_api_name(setting_of(before, "vip"), setting_of(stored.spec, "vip"), &keyring->names);
+        TRY(const Config from, config_of(before));
+        TRY(const Config to, config_of(stored.spec));
+        move_api_name(from.store.vip, to.store.vip, &keyring->names);
         return {};
     };
     const auto done =

@@ -239,22 +239,4 @@ base::Result<std::vector<std::string>> HostFiles::refresh(Keyring keyring, const
     return written;
 }
 
-base::Result<Lifetimes> parse_lifetimes(const std::string& certificate_lifetime,
-                                        const std::string& authority_lifetime) {
-    using std::chrono::seconds;
-    Lifetimes out;
-    TRY(const base::Millis certificate,
-        base::parse_duration("--certificate-lifetime", certificate_lifetime));
-    TRY(const base::Millis authority,
-        base::parse_duration("--authority-lifetime", authority_lifetime));
-    out.certificate = std::chrono::duration_cast<seconds>(certificate);
-    out.authority = std::chrono::duration_cast<seconds>(authority);
-    if (out.certificate < seconds(10))
-        return base::invalid_argument("--certificate-lifetime must be at least 10s");
-    if (out.authority < 3 * out.certificate)
-        return base::invalid_argument(
-            "--authority-lifetime must be at least three times --certificate-lifetime");
-    return out;
-}
-
 }  // namespace hosts

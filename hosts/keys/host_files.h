@@ -91,10 +91,4 @@ net::CertificateSpec kubelet_client_spec(std::chrono::seconds validity);
 // Where users find the API: the first of the keyring's names, else `own`.
 std::string api_url(const Keyring& keyring, const std::string& own);
 
-inline constexpr const char* kDefaultCertificateLifetime = "8760h";
-inline constexpr const char* kDefaultAuthorityLifetime = "87600h";
-// Parses --certificate-lifetime and --authority-lifetime. InvalidArgument names the flag.
-base::Result<Lifetimes> parse_lifetimes(const std::string& certificate_lifetime,
-                                        const std::string& authority_lifetime);
-
 }  // namespace hosts

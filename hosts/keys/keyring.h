@@ -25,6 +25,13 @@ using Clock = std::chrono::system_clock;
 struct Lifetimes {
     std::chrono::seconds certificate = std::chrono::hours(24 * 365);
     std::chrono::seconds authority = std::chrono::hours(24 * 3650);
+
+    // InvalidArgument names the flags.
+    base::Status check() const {
+        if (authority >= 3 * certificate) return {};
+        return base::invalid_argument(
+            "--authority-lifetime must be at least three times --certificate-lifetime");
+    }
 };
 
 // One of several that follow each other, the newest first: that one signs, all are believed.

@@ -48,7 +48,7 @@ base::Status check_etcd_members(const MigratingNode& node) {
 
 // As the new server will call them: from the host.
 base::Status check_issuers(const KubeadmNode& node) {
-    TRY(const Spec settings, spec_from_lines(node.keyring.settings));
+    TRY(const Config settings, config_of_lines(node.keyring.settings));
     TRY(const auto probes, issuer_probes(settings));
     for (const ServerProbe& probe : probes)
         if (const auto done = probe_server(probe, settings, base::Millis(5000)); !done)

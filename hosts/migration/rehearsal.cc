@@ -186,7 +186,7 @@ class Rehearsal {
         }
         TRY(const Webhooks found,
             ApiProber{api, std::chrono::steady_clock::now() + api.timeout}.webhooks());
-        TRY(const Spec settings, spec_from_lines(node_.kubeadm.keyring.settings));
+        TRY(const Config settings, config_of_lines(node_.kubeadm.keyring.settings));
         std::vector<base::Status> results;
         results.reserve(found.servers.size());
         for (const ServerProbe& server : found.servers)

@@ -50,9 +50,9 @@ base::Status check_credentials(const MigratingNode& node, const MasterHost& host
         return base::invalid_argument(
             "kube-apiserver would accept the revoked certificates; add --force to proceed");
     const StaticPod &api = node.kubeadm.api_server, &etcd = node.etcd_pod;
-    TRY(const Spec settings, host.settings());
+    TRY(const Config config, host.config());
     const std::string key = "encryption-provider-config";
-    if (const std::string ours = setting_of(settings, key); ours != api.value(key)) {
+    if (const std::string& ours = config.api.encryption.file; ours != api.value(key)) {
         TRY(const std::string text, ours.empty() ? std::string() : base::read_file(ours));
         if (text != base::read_file(api.value(key)).value_or(""))
             return base::invalid_argument(fmt::format(

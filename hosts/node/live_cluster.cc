@@ -32,7 +32,7 @@ std::optional<std::string> find_live_cluster(const MasterHost& host,
                                              const std::set<std::string>& client_urls,
                                              base::Millis timeout) {
     std::map<std::string, std::future<bool>> probes;
-    std::set<std::string> api_hosts{setting_of(host.settings().value_or(Spec()), "vip")};
+    std::set<std::string> api_hosts{host.config().value_or(Config()).store.vip};
     for (const std::string& url : client_urls) {
         probes[url] = std::async(std::launch::async, [&] {
             auto store = host_target(host, {url});

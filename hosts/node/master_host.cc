@@ -60,19 +60,21 @@ std::vector<fs::path> data_entries(const std::string& directory) {
     return out;
 }
 
-// What a configuration says of them.
-base::Result<hosts::Lifetimes> lifetimes_in(const Settings& config) {
-    return hosts::parse_lifetimes(
-        config.text("certificate-lifetime", hosts::kDefaultCertificateLifetime),
-        config.text("authority-lifetime", hosts::kDefaultAuthorityLifetime));
+base::Result<hosts::Lifetimes> lifetimes_in(const std::vector<std::string>& settings) {
+    TRY(const Config config, config_of_lines(settings));
+    TRY_VOID(config.lifetimes.check());
+    return config.lifetimes;
 }
 
-base::Result<hosts::Lifetimes> lifetimes_in(const std::vector<std::string>& settings) {
-    std::string lines;
-    for (const auto& line : settings)
-        lines += line + "\n";
-    TRY(const Settings config, parse_settings(lines, "--set"));
-    return lifetimes_in(config);
+// Only the node's identity, so that a mistake elsewhere in the file keeps no command from running.
+base::Status read_identity(const std::string& text, const std::string& file, ConfigReader& reader) {
+    TRY(Settings settings, parse_settings(text, file));
+    std::erase_if(settings.entries, [](const Setting& one) {
+        return !is_per_host(one.key) && !one.key.ends_with("-lifetime");
+    });
+    TRY_VOID(reader.add_file(settings, file));
+    TRY_VOID(reader.apply());
+    return reader.config.lifetimes.check();
 }
 
 }  // namespace
@@ -137,29 +139,32 @@ base::Result<MasterHost> MasterHost::open(const std::string& directory) {
                                "init or coxctl join first");
     }
     const std::string file = directory + "/config.yaml";
-    TRY(const Settings config, parse_settings(*text, file));
+    ConfigReader reader;
+    TRY_VOID(read_identity(*text, file, reader));
+    const Config& config = reader.config;
     std::vector required{"name", "data-dir", "advertise-peer", "advertise-client"};
     if (separate_role(directory) != "store") required.push_back("listen-api");
     for (const char* key : required)
-        if (config.list(key).empty())
+        if (!reader.given().contains(key))
             return base::data_loss(fmt::format("{}: the key {} is missing", file, key));
-    const auto endpoint = [&](const char* key) {
-        return net::Endpoint::parse(config.text(key)).value_or(net::Endpoint());
+    const auto endpoint = [](const std::string& address) {
+        return net::Endpoint::parse(address).value_or(net::Endpoint());
     };
-    o.name = config.text("name");
+    o.name = config.name;
     // The service can write this file, and root puts these into commands and units.
     if (auto valid = hosts::check_master_name(o.name); !valid)
         return valid.error().with_context(file);
-    TRY_VOID(check_storable_path(file + ": data-dir", config.text("data-dir")));
-    o.state = fs::path(config.text("data-dir")).parent_path();
-    const auto peer = endpoint("advertise-peer");
+    TRY_VOID(check_storable_path(file + ": data-dir", config.store.data_dir));
+    o.state = fs::path(config.store.data_dir).parent_path();
+    const auto peer = endpoint(config.store.advertise_peer);
     o.address = peer.host;
     o.peer_port = peer.port;
-    o.client_port = endpoint("advertise-client").port;
-    o.api_port = endpoint("listen-api").port;
-    if (is_everywhere(endpoint("listen-api").host)) o.api_wildcard = endpoint("listen-api").host;
-    TRY(o.lifetimes, lifetimes_in(config));
-    if (config.is_true("standby")) o.follows = config.list("join");
+    o.client_port = endpoint(config.store.advertise_client).port;
+    const auto api = endpoint(reader.given().contains("listen-api") ? config.api.listen_api : "");
+    o.api_port = api.port;
+    if (is_everywhere(api.host)) o.api_wildcard = api.host;
+    o.lifetimes = config.lifetimes;
+    if (config.standby) o.follows = config.store.join;
     return MasterHost(std::move(o));
 }
 
@@ -171,9 +176,16 @@ base::Result<Spec> MasterHost::settings() const {
     return out;
 }
 
+base::Result<Config> MasterHost::config() const {
+    ConfigReader reader;
+    TRY_VOID(reader.add_config_file(config_file()));
+    TRY_VOID(reader.apply());
+    return std::move(reader.config);
+}
+
 base::Status MasterHost::check_listen_address() const {
-    TRY(const Spec config, settings());
-    const auto peer = net::Endpoint::parse(setting_of(config, "listen-peer"));
+    TRY(const Config values, config());
+    const auto peer = net::Endpoint::parse(values.store.listen_peer);
     if (!peer || may_be_own(peer->host)) return {};
     return base::invalid_argument(
         fmt::format("{}: this host does not have the address {} of listen-peer. Correct the file, "

@@ -11,7 +11,7 @@
 #include "base/loop.h"
 #include "hosts/keys/host_files.h"
 #include "hosts/system/daemon.h"
-#include "hosts/settings/spec.h"
+#include "hosts/settings/config_reader.h"
 #include "net/tls_files.h"
 
 namespace tools {
@@ -78,6 +78,8 @@ class MasterHost {
     std::string config_file() const { return files_.path("config.yaml"); }
     // What that file and kOverridesFile say now.
     base::Result<Spec> settings() const;
+    // What that means to the server.
+    base::Result<Config> config() const;
     // For this host's store, and for its API, as this master.
     net::TlsFiles tls() const;
     net::ClientTls api_tls() const;

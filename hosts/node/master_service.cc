@@ -83,17 +83,16 @@ base::Status MasterHost::write_unit(const std::string& program) const {
 }
 
 base::Status MasterHost::write_drop_in() const {
-    TRY(const Spec config, settings());
-    const std::string data = setting_of(config, "data-dir");
+    TRY(const Config values, config());
+    const std::string& data = values.store.data_dir;
     std::error_code ec;
     // Only root writes these.
     std::string granted;
     for (const auto& entry : fs::directory_iterator(unit_file() + ".d", ec))
         granted += base::read_file(entry.path()).value_or("") + "\n";
     std::vector<std::string> directories{options_.directory};
-    for (const std::string& path :
-         {options_.state, data, setting_of(config, "snapshot-dir"),
-          fs::path(setting_of(config, "audit-log-path")).parent_path().string()}) {
+    for (const std::string& path : {options_.state, data, values.store.snapshot_dir,
+                                    fs::path(values.api.audit.path).parent_path().string()}) {
         if (!path.starts_with('/')) continue;
         if (is_granted(path, granted)) {
             directories.push_back(path);
@@ -201,9 +200,8 @@ base::Status MasterHost::set_vip_service(bool is_wanted) const {
 
 base::Status MasterHost::start() const {
     TRY_VOID(start_server());
-    TRY(const std::string text, base::read_file(config_file()));
-    TRY(const Settings config, parse_settings(text, config_file()));
-    return set_vip_service(!is_standby() && !config.text("vip").empty());
+    TRY(const Config values, config());
+    return set_vip_service(!is_standby() && !values.store.vip.empty());
 }
 
 base::Status MasterHost::start_server() const {

@@ -37,8 +37,8 @@ struct Addon {
 
 base::Result<std::vector<Addon>> chosen_addons(const MasterHost& host,
                                                const AddonOptions& options) {
-    TRY(const Spec settings, host.settings());
-    TRY(const api::Release release, release_of(settings));
+    TRY(const Config config, host.config());
+    const api::Release release = config.release;
     if (!options.image.empty() && options.names.size() != 1)
         return base::invalid_argument("--image needs the name of one add-on");
     const std::string given = options.image + options.repository;
@@ -142,15 +142,16 @@ base::Status change_image(const MasterHost& host, const ImageChange& change,
 }  // namespace
 
 base::Result<std::map<std::string, std::string>> addon_values(const MasterHost& host) {
-    TRY(const Spec settings, host.settings());
+    TRY(const Config config, host.config());
     TRY(const hosts::Keyring keyring, host.files().open_keyring());
     TRY(const json::value cidr,
         call_api(host, "GET", "/apis/networking.k8s.io/v1/servicecidrs/kubernetes"));
     TRY(const auto services, api::parse_range(string_at(cidr, "/spec/cidrs/0")));
-    std::map<std::string, std::string> out{{"@ENDPOINT@", host.identity(keyring).api_url},
-                                           {"@POD_CIDR@", setting_of(settings, "cluster-cidr")},
-                                           {"@DOMAIN@", "cluster.local"},
-                                           {"@DNS_IP@", default_dns_address(services)}};
+    std::map<std::string, std::string> out{
+        {"@ENDPOINT@", host.identity(keyring).api_url},
+        {"@POD_CIDR@", comma_separated(config.controllers.cluster_cidrs)},
+        {"@DOMAIN@", "cluster.local"},
+        {"@DNS_IP@", default_dns_address(services)}};
     const auto map =
         call_api(host, "GET", "/api/v1/namespaces/kube-system/configmaps/kubelet-config");
     if (!map && map.error().code == base::Code::kNotFound) return out;

@@ -122,17 +122,16 @@ base::Status create_local_class(const ApiEndpoint& api) {
 }
 
 base::Result<ClusterProfile> current_profile(const MasterHost& host, base::Millis timeout) {
-    TRY(const Spec settings, host.settings());
-    TRY(ClusterProfile out, profile_of(settings));
+    TRY(const Config config, host.config());
+    TRY(ClusterProfile out, profile_of(config));
     TRY(const hosts::Keyring keyring, host.files().open_keyring());
     if (!keyring.external_cas.empty())
         return base::invalid_argument("pod-network does not work with an external CA");
     out.ca = hosts::believed(keyring.api_cas());
     TRY(const auto signer, net::parse_certificate(keyring.users.front().pair.certificate));
-    if (std::ranges::none_of(settings, [](const auto& setting) {
-            return setting.first.starts_with("cluster-signing-") &&
-                   setting.first.ends_with("-file");
-        }))
+    if (const ControllersConfig& c = config.controllers;
+        c.signing_key.empty() &&
+        std::ranges::all_of(c.signers, [](const auto& one) { return one.second.key.empty(); }))
         out.issuer = signer.common_name;
     TRY(auto values, addon_values(host));
     out.dns_address = values["@DNS_IP@"];
@@ -162,20 +161,18 @@ base::Status ClusterProfile::check() const {
     return {};
 }
 
-base::Result<ClusterProfile> profile_of(const Spec& settings) {
-    ClusterProfile out{setting_of(settings, kPodNetworkKey), setting_of(settings, "cluster-cidr"),
-                       setting_of(settings, "service-cluster-ip-range")};
+base::Result<ClusterProfile> profile_of(const Config& config) {
+    ClusterProfile out{config.store.pod_network, comma_separated(config.controllers.cluster_cidrs),
+                       config.api.service_range};
     if (out.pod_network.empty())
         return base::Error(base::Code::kFailedPrecondition,
                            "the cluster is not set up for coxctl's workers; add \"pod-network: "
                            "flannel\" with coxctl config apply, or \"pod-network: external\" if it "
                            "has a CNI plugin");
-    if (out.service_cidr.empty()) out.service_cidr = api::kDefaultServiceRange;
     const auto services = api::parse_range(out.service_cidr);
     if (!services) return services.error().with_context("service-cluster-ip-range");
     out.dns_address = default_dns_address(*services);
-    TRY(const api::Release release, release_of(settings));
-    out.minor = release.minor;
+    out.minor = config.release.minor;
     TRY_VOID(out.check());
     return out;
 }
@@ -216,8 +213,8 @@ base::Status publish_profile(const MasterHost& host) {
 }
 
 base::Result<std::string> make_worker_join_line(const MasterHost& host, std::chrono::seconds life) {
-    TRY(const Spec settings, host.settings());
-    TRY_VOID(profile_of(settings));
+    TRY(const Config config, host.config());
+    TRY_VOID(profile_of(config));
     // The server may be creating the same objects.
     TRY_VOID(retry_for(base::Millis(3000), [&] { return publish_profile(host); }));
     api::BootstrapToken token = api::make_bootstrap_token(api::wall_now() + life, kJoiningWorkers);

@@ -34,7 +34,7 @@ BOOST_DESCRIBE_STRUCT(ClusterProfile, (),
 
 // The part that follows from a config.yaml. Without pod-network, the error says how to set it.
 // Pure.
-base::Result<ClusterProfile> profile_of(const Spec& settings);
+base::Result<ClusterProfile> profile_of(const Config& config);
 base::Result<ClusterProfile> parse_profile(const std::string& text);
 base::Result<ClusterProfile> fetch_profile(const ApiEndpoint& api);
 

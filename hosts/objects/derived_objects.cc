@@ -135,20 +135,20 @@ base::Status withdraw_revoked_cas(const ApiEndpoint& api, const hosts::Keyring& 
 base::Status reconcile_derived_objects(const MasterHost& host) {
     // Short, because a shutdown waits for it.
     const ApiEndpoint api{host.api_url(), host.api_tls(), base::Millis(5000)};
-    TRY(const Spec settings, host.settings());
+    TRY(const Config config, host.config());
     TRY(const hosts::Keyring keyring, host.files().open_keyring());
     TRY_VOID(withdraw_revoked_cas(api, keyring));
-    if (settings.contains(kPodNetworkKey)) TRY_VOID(publish_profile(host));
+    if (!config.store.pod_network.empty()) TRY_VOID(publish_profile(host));
     TRY_VOID(update_kubeadm_config(host));
-    if (const std::string pods = setting_of(settings, "cluster-cidr"); !pods.empty())
+    if (const std::string pods = comma_separated(config.controllers.cluster_cidrs); !pods.empty())
         TRY_VOID(edit_line(api, {kKubeProxyConfig, "config.conf", "\nclusterCIDR: "},
                            [&](const std::string&) { return base::Result<std::string>(pods); }));
     // The operator's own certificates may have any name.
-    const std::string certificate = setting_of(settings, "tls-cert-file");
-    if (settings.contains("tls-sni-cert-key") ||
+    const std::string& certificate = config.api.serving_certificate;
+    if (!config.api.sni.empty() ||
         (!certificate.empty() && certificate != host.files().path("apiserver.pem")))
         return {};
-    TRY(const auto valid, endpoint_hosts(host, keyring, setting_of(settings, "vip"), api.timeout));
+    TRY(const auto valid, endpoint_hosts(host, keyring, config.store.vip, api.timeout));
     const std::string url = host.identity(keyring).api_url;
     TRY(const auto endpoint, net::Endpoint::parse(url));
     for (const DerivedLine& line : kEndpointLines)
@@ -167,19 +167,21 @@ base::Status reconcile_derived_objects(const MasterHost& host) {
 }
 
 base::Status update_kubeadm_config(const MasterHost& host) {
+    TRY(const Config values, host.config());
     TRY(const Spec settings, host.settings());
-    TRY(const api::Release release, release_of(settings));
-    return edit_kubeadm_config({host.api_url(), host.api_tls()}, [&](json::object& config,
-                                                                     json::value& original) {
-        if (original.is_null()) original = string_at(config, "/kubernetesVersion");
-        if (api::release_of_version(string_at(config, "/kubernetesVersion")) != release)
-            config["kubernetesVersion"] = release.first_version();
-        json::object networking = object_at(config, "/networking");
-        for (const auto& [field, key] : {std::pair("podSubnet", "cluster-cidr"),
-                                         std::pair("serviceSubnet", "service-cluster-ip-range")})
-            if (settings.contains(key)) networking[field] = setting_of(settings, key);
-        config["networking"] = std::move(networking);
-    });
+    const api::Release release = values.release;
+    return edit_kubeadm_config(
+        {host.api_url(), host.api_tls()}, [&](json::object& config, json::value& original) {
+            if (original.is_null()) original = string_at(config, "/kubernetesVersion");
+            if (api::release_of_version(string_at(config, "/kubernetesVersion")) != release)
+                config["kubernetesVersion"] = release.first_version();
+            json::object networking = object_at(config, "/networking");
+            if (const auto& pods = values.controllers.cluster_cidrs; !pods.empty())
+                networking["podSubnet"] = comma_separated(pods);
+            if (settings.contains("service-cluster-ip-range"))
+                networking["serviceSubnet"] = values.api.service_range;
+            config["networking"] = std::move(networking);
+        });
 }
 
 base::Status revert_kubeadm_config(const ApiEndpoint& api) {

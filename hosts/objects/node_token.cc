@@ -165,8 +165,8 @@ std::string default_dns_address(const api::AddressRange& services) {
 base::Result<std::string> make_node_join_line(const MasterHost& host, std::chrono::seconds life) {
     TRY(const hosts::Keyring keyring, host.files().open_keyring());
     TRY(const auto api, net::Endpoint::parse(host.identity(keyring).api_url));
-    TRY(const Spec settings, host.settings());
-    TRY(const api::Release release, release_of(settings));
+    TRY(const Config config, host.config());
+    const api::Release release = config.release;
     const Invitation invitation{api.to_string(), hosts::believed(keyring.api_cas()),
                                 api::make_bootstrap_token(api::wall_now() + life, kGroup), release};
     net::ClientOptions options;

@@ -85,8 +85,8 @@ base::Result<std::string> api_wildcard_of(const MasterHost& host, const std::str
     const auto other = call_node(host, {client_url, client_url}, "config-read");
     if (!other && other.error().code == base::Code::kUnimplemented) return "";
     if (!other) return other.error();
-    TRY(const Spec settings, parse_spec(string_at(*other, "/config"), client_url + ": config.yaml"));
-    TRY(const auto api, net::Endpoint::parse(setting_of(settings, "listen-api")));
+    TRY(const Config config, parse_config(string_at(*other, "/config"), client_url + ": config.yaml"));
+    TRY(const auto api, net::Endpoint::parse(config.api.listen_api));
     return is_everywhere(api.host) ? api.host : "";
 }
 
@@ -99,8 +99,8 @@ base::Status write_files(MasterHost& host, const hosts::JoinAnswer& answer,
     how += standby ? "\nstandby: true\n" : "\n";
     TRY_VOID(base::write_file_atomic(host.files().master(), key + answer.certificate, 0600));
     TRY_VOID(host.write(keyring, answer.cluster_key, how));
-    TRY(const Spec settings, host.settings());
-    TRY_VOID(check_vip(settings));
+    TRY(const Config config, host.config());
+    TRY_VOID(check_vip(config));
     // With the credentials that it has just written.
     TRY(const std::string wildcard, api_wildcard_of(host, answer.stores.front()));
     if (wildcard.empty()) return {};

@@ -6,7 +6,8 @@
 #include <set>
 #include <sstream>
 
-#include "hosts/settings/setting_classes.h"
+#include "hosts/settings/config_reader.h"
+#include "hosts/settings/hazards.h"
 #include "hosts/system/described_json.h"
 
 namespace tools {
@@ -34,10 +35,12 @@ base::Result<NodePlan> plan_node(const PlanInput& in, const RolloutRecord& recor
     // What an interrupted rollout has left on trial is not an override.
     TRY(out.undone, converged(files.confirmed, bases, out.committed));
     TRY(const Spec own, parse_spec(files.confirmed, "config.yaml"));
+    TRY(const Config wanted, config_of(record.to));
+    const bool encrypts_with_spec_file = wanted.api.encryption.file.starts_with(kSpecFiles);
     Spec reset = out.specified;
     for (const auto& key : differing_keys(own, out.specified))
         if (record.resets_overrides && !may_differ(key) &&
-            (key != kEncryptionKey || setting_of(record.to, key).starts_with(kSpecFiles)))
+            (key != kEncryptionKey || encrypts_with_spec_file))
             copy_setting(own, key, &reset);
     bases.push_back(reset);
     TRY(out.after, converged(files.confirmed, bases, out.specified));
@@ -100,7 +103,8 @@ base::Status check_encryption_plan(const RolloutPlan& plan) {
     if (std::ranges::none_of(plan.nodes, [](auto& n) { return n.second.changes_encryption; }) &&
         agree_on(plan.from, plan.record.to, kEncryptionKey))
         return {};
-    if (const auto file = setting_of(plan.record.to, kEncryptionKey);
+    TRY(const Config wanted, config_of(plan.record.to));
+    if (const std::string& file = wanted.api.encryption.file;
         !file.empty() && !file.starts_with(kSpecFiles))
         return base::invalid_argument(fmt::format(
             "{} cannot be rolled out unless it names a file in $FILES", kEncryptionKey));
@@ -116,12 +120,10 @@ base::Status check_encryption_plan(const RolloutPlan& plan) {
 
 // Any file may hold secrets, unless only these settings name it.
 bool is_public_file(const Spec& spec, const std::string& file) {
-    constexpr std::string_view kKeys[] = {"audit-policy-file", "authentication-config",
-                                          "authorization-config"};
     bool is_named = false;
     for (const auto& [key, values] : spec) {
         if (std::ranges::count(values, file) == 0) continue;
-        if (std::ranges::count(kKeys, key) == 0) return false;
+        if (content_of(key) != Content::kPublicPolicy) return false;
         is_named = true;
     }
     return is_named;
@@ -130,7 +132,7 @@ bool is_public_file(const Spec& spec, const std::string& file) {
 // Adds the lines of the file in `own` that the one in `other` lacks.
 void add_own_lines(char sign, const Spec& own, const Spec& other, const std::string& file,
                    json::array* out) {
-    std::istringstream ours(setting_of(own, file)), theirs(setting_of(other, file));
+    std::istringstream ours(spec_file(own, file)), theirs(spec_file(other, file));
     std::multiset<std::string> shared;
     for (std::string line; std::getline(theirs, line);)
         shared.insert(line);

@@ -79,7 +79,7 @@ base::Status start_and_tell(const MasterHost& host, const RecoveryOptions& flags
     if (read_stored_spec(host).value_or(StoredSpec()).unfinished.contains(kRestoreCommand))
         (void)drop_record(host, kRestoreCommand);
     say("ready: {}", host.api_url());
-    if (!host.settings().value_or(Spec()).contains("vip"))
+    if (host.config().value_or(Config()).store.vip.empty())
         say("update the load balancers with coxctl haproxy-config --from haproxy.cfg: now, so that "
             "they use no member of the old cluster, and again after the other nodes have joined");
     if (flags.masters < 2) return {};
@@ -136,8 +136,8 @@ base::Status replace_data(const MasterHost& host, const kvstore::Salvaged& kept)
 
 // A restore drill must not take the VIP from the running cluster.
 base::Status check_vip_is_unused(const hosts::Keyring& keyring, std::uint16_t port) {
-    TRY(const Spec spec, spec_from_lines(keyring.settings));
-    const net::Endpoint vip{setting_of(spec, "vip"), port};
+    TRY(const Config config, config_of_lines(keyring.settings));
+    const net::Endpoint vip{config.store.vip, port};
     if (vip.host.empty()) return {};
     if (!is_api_ready(vip, kQuorumTimeout)) {
         // In another subnet, the VIP is changed after the restore.

@@ -37,13 +37,14 @@ base::Status download_snapshot(const std::string& url, S3Options s3, const std::
 base::Result<S3Bucket> open_snapshot_bucket(S3Options options, const std::string& directory) {
     const auto host = MasterHost::open(directory);
     if (!host && host.error().code != base::Code::kNotFound) return host.error();
-    TRY(const Spec settings, host ? host->settings() : Spec());
+    TRY(const Config config, host ? host->config() : Config());
+    const S3Options& own = config.store.snapshot_s3;
     for (const S3Flag& flag : kS3Flags)
-        if ((options.*flag.value).empty()) options.*flag.value = setting_of(settings, flag.name);
-    if (options.url.empty()) options.url = setting_of(settings, "snapshot-s3-url");
+        if ((options.*flag.value).empty()) options.*flag.value = own.*flag.value;
+    if (options.url.empty()) options.url = own.url;
     if (options.url.empty())
         return base::invalid_argument("this host has no snapshot-s3-url; pass s3://BUCKET/PREFIX");
-    options.proxy = {setting_of(settings, "https-proxy"), setting_of(settings, "no-proxy")};
+    options.proxy = config.api.proxy();
     return S3Bucket::open(std::move(options));
 }
 

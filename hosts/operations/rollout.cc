@@ -13,7 +13,7 @@
 #include "hosts/operations/kubernetes_upgrade.h"
 #include "hosts/operations/plan.h"
 #include "hosts/operations/upgrade.h"
-#include "hosts/settings/setting_classes.h"
+#include "hosts/settings/hazards.h"
 #include "hosts/system/progress.h"
 #include "hosts/system/retry.h"
 #include "kvstore/proto/rpc.pb.h"
@@ -156,7 +156,8 @@ class Rollout final : public RollingChange {
         if (agree_on(from, to, "vip")) return plan_.hazards;
         // The kubeconfigs follow only after the commit.
         if (from.contains("vip")) ignored_checks_ = {"backend", "endpoint"};
-        const std::string vip = setting_of(to, "vip");
+        TRY(const Config wanted, config_of(to));
+        const std::string& vip = wanted.store.vip;
         const auto has_it = [&](const auto& n) { return n.second.report.setting("vip") == vip; };
         if (!vip.empty() && std::ranges::none_of(in.nodes, has_it))
             TRY_VOID(check_vip_is_free(vip));

@@ -203,7 +203,7 @@ void keep_own_secrets(const std::string& role, Spec* spec) {
     };
     Spec kept;
     for (const auto& [key, values] : *spec) {
-        const std::string value = setting_of(*spec, key);
+        const std::string value = comma_separated(values);
         if (reads(key) && value.starts_with(kSpecFiles)) copy_setting(*spec, value, &kept);
         const bool is_open =
             value.find(kSpecFiles) == std::string::npos && show_setting(*spec, key) == value;
@@ -223,7 +223,7 @@ base::Result<Spec> shared_settings(const hosts::Keyring& keyring, ProcessDirecto
         for (std::string& value : values)
             boost::replace_all(value, kSpecFiles, directory->path + "/spec-");
         if (key.starts_with(kSpecFiles))
-            directory->add("spec-" + key.substr(kSpecFiles.size()), setting_of(spec, key));
+            directory->add("spec-" + key.substr(kSpecFiles.size()), spec_file(spec, key));
     }
     Spec out = resolve_spec(
         spec, {.directory = directory->path, .is_adopted = is_api && keyring.is_adopted});
@@ -328,7 +328,8 @@ base::Status init_separate_cluster(const SeparateClusterOptions& options) {
     directory.config["cluster-token"] = {base::hex_encode(base::random_bytes(8))};
     place_store(name, host, &directory);
     std::error_code ec;
-    if (const std::string data = setting_of(directory.config, "data-dir");
+    TRY(const Config config, config_of(directory.config));
+    if (const std::string& data = config.store.data_dir;
         std::filesystem::exists(data + "/identity", ec))
         return base::invalid_argument(
             data + " has the data of an earlier cluster; move it away if it is no longer needed");

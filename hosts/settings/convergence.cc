@@ -4,7 +4,7 @@
 
 #include "base/bytes.h"
 #include "base/sha256.h"
-#include "hosts/settings/setting_classes.h"
+#include "hosts/settings/hazards.h"
 #include "hosts/system/described_json.h"
 
 namespace tools {

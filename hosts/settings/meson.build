@@ -1,10 +1,20 @@
 # Config.yaml and the cluster specification.
 sources += files(
+  'config.cc',
   'config_lines.cc',
+  'config_reader.cc',
   'convergence.cc',
+  'hazards.cc',
+  'reader.cc',
   'role_serving.cc',
-  'setting_classes.cc',
+  'setting.cc',
   'settings.cc',
   'spec.cc',
+  'table.cc',
+  'table_access.cc',
+  'table_api.cc',
+  'table_control.cc',
+  'table_datastore.cc',
+  'table_process.cc',
   'trial.cc',
 )

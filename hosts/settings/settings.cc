@@ -8,7 +8,6 @@
 #include <utility>
 
 #include "api/codec/quote.h"
-#include "base/ascii.h"
 #include "base/check.h"
 
 namespace tools {
@@ -144,12 +143,6 @@ std::vector<std::string> Settings::list(std::string_view key) const {
 std::string Settings::text(std::string_view key, std::string_view fallback) const {
     const auto values = list(key);
     return values.empty() ? std::string(fallback) : values.front();
-}
-
-bool Settings::is_true(std::string_view key) const {
-    const std::string value = base::to_lower(text(key));
-    return value == "true" || value == "yes" || value == "y" || value == "on" || value == "1" ||
-           value == "t" || value == "enable";
 }
 
 base::Result<Settings> parse_settings(std::string_view text, std::string_view source) {

@@ -26,8 +26,6 @@ struct Settings {
     std::vector<std::string> list(std::string_view key) const;
     // The first of list(key), or `fallback`.
     std::string text(std::string_view key, std::string_view fallback = "") const;
-    // Whether text(key) is a spelling of true that the server accepts.
-    bool is_true(std::string_view key) const;
 };
 
 // Accepts UTF-8, and UTF-16 with a byte order mark. Empty documents are ignored. Returns

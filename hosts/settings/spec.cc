@@ -13,7 +13,7 @@
 #include "base/sha256.h"
 #include "hosts/keys/host_files.h"
 #include "hosts/settings/config_lines.h"
-#include "hosts/settings/setting_classes.h"
+#include "hosts/settings/config_reader.h"
 #include "hosts/settings/settings.h"
 
 namespace tools {
@@ -123,7 +123,7 @@ std::string spec_text(const Spec& spec) {
     std::string settings, files;
     for (const auto& [key, values] : spec) {
         std::string text = setting_line(key, values) + "\n";
-        const std::string plain = key + ": " + setting_of(spec, key) + "\n";
+        const std::string plain = key + ": " + comma_separated(values) + "\n";
         if (parses_as(plain, {{key, values}})) text = plain;
         if (values.size() == 1 && values[0].ends_with('\n')) {
             std::string block = boost::replace_all_copy(key + ": |\n" + values[0], "\n", "\n  ");
@@ -141,7 +141,7 @@ base::Result<Spec> read_overrides(const std::string& directory) {
     if (!text && text.error().code != base::Code::kNotFound) return text.error();
     TRY(Spec out, parse_spec(text.value_or(""), path));
     for (const auto& [key, values] : out)
-        if (is_per_host(key) || key.ends_with("-lifetime") || class_of(key) != SettingClass::kFree)
+        if (is_per_host(key) || scope_of(key) == Scope::kCluster)
             return base::invalid_argument(
                 fmt::format("{}: {} belongs in {}", path, key,
                             is_per_host(key) ? "config.yaml" : "the cluster specification"));
@@ -178,41 +178,34 @@ base::Result<Spec> read_spec(const std::string& path, const std::string& text) {
     }
     if (bytes > kMaxSpecBytes)
         return base::invalid_argument(path + " and its files exceed 256 KiB");
+    TRY_VOID(check_settings_text(text, path));
     return spec;
 }
 
 bool is_per_host(std::string_view key) {
-    constexpr std::string_view kKeys[] = {
-        "name",          "host-dir",         "data-dir",   "listen-peer",   "advertise-peer",
-        "listen-client", "advertise-client", "listen-api", "cluster-token", "initial-cluster",
-        "join",          "standby"};
-    return std::ranges::count(kKeys, key) > 0;
+    return scope_of(key) == Scope::kHost;
 }
 
 bool may_differ(std::string_view key) {
-    constexpr std::string_view kKeys[] = {
-        "advertise-address", "bind-address", "listen-metrics-urls", "leader-priority",
-        "memory-limit",      "api-workers",  "snapshot-dir",        "join-user"};
-    return is_per_host(key) || std::ranges::count(kKeys, key) > 0;
-}
-
-std::string setting_of(const Spec& spec, const std::string& key) {
-    return spec.contains(key) ? fmt::format("{}", fmt::join(spec.at(key), ",")) : "";
+    return is_per_host(key) || scope_of(key) == Scope::kLocal;
 }
 
 base::Result<api::Release> release_of(const Spec& spec) {
-    const auto release = api::parse_release(setting_of(spec, kReleaseKey));
-    return release ? release : release.error().with_context(kReleaseKey);
+    Spec one;
+    copy_setting(spec, kReleaseKey, &one);
+    TRY(const Config config, config_of(one));
+    return config.release;
 }
 
 std::string show_setting(const Spec& spec, const std::string& key) {
     if (!spec.contains(key)) return "unset";
-    const std::string value = setting_of(spec, key);
+    const std::string value = comma_separated(spec.at(key));
     if (key.starts_with(kSpecFiles)) return fmt::format("({} bytes)", value.size());
-    const bool is_secret =
-        key.ends_with("token") || key == "join-user" ||
-        value.find('@', key == "https-proxy" ? 0 : value.find("://")) != value.npos;
-    return is_secret ? "CLASSIFIED" : value;
+    return shown_value(server_setting(key), value);
+}
+
+std::string spec_file(const Spec& spec, const std::string& key) {
+    return spec.contains(key) ? comma_separated(spec.at(key)) : "";
 }
 
 std::vector<std::string> differing_keys(const Spec& a, const Spec& b) {

@@ -20,7 +20,7 @@ inline constexpr const char* kInstalledFiles = "/spec-files/";
 
 inline constexpr std::string_view kSpecFiles = "$FILES/";
 
-// The values by key, of a specification or of a config.yaml.
+// The text by key, of a specification or of a config.yaml. config_of() tells what it means.
 using Spec = std::map<std::string, std::vector<std::string>>;
 
 // InvalidArgument names `source` and the line.
@@ -32,7 +32,8 @@ std::vector<std::string> spec_lines(const Spec& spec);
 std::string spec_text(const Spec& spec);
 
 // Reads an operator's file. A $FILES/NAME that it uses but does not define comes from the file NAME
-// beside it. InvalidArgument for per-host keys, bad file names, and more than 256 KiB.
+// beside it. InvalidArgument for unknown or per-host keys, bad values or file names, and more than
+// 256 KiB.
 base::Result<Spec> read_spec(const std::string& path);
 base::Result<Spec> read_spec(const std::string& path, const std::string& text);
 
@@ -46,10 +47,10 @@ base::Result<Spec> read_overrides(const std::string& directory);
 bool is_per_host(std::string_view key);
 // Whether nodes may differ in it without a warning. That includes is_per_host().
 bool may_differ(std::string_view key);
-// The setting's values, separated by commas. Empty if `spec` lacks it.
-std::string setting_of(const Spec& spec, const std::string& key);
-// The same for people, with credentials replaced. "unset" if `spec` lacks it.
+// The setting's values for people, without credentials. "unset" if `spec` lacks it.
 std::string show_setting(const Spec& spec, const std::string& key);
+// The text of the file `key`, which begins with kSpecFiles. Empty if `spec` lacks it.
+std::string spec_file(const Spec& spec, const std::string& key);
 // Whether both have the same values for it, or both lack it.
 bool agree_on(const Spec& a, const Spec& b, const std::string& key);
 // Makes `to` agree with `from` on it.

@@ -2,8 +2,6 @@
 // The files and ports of a worker. They are apart from the control plane's, because its sandboxed
 // server can write its own directories, and the worker's service runs what these files say as root.
 
-#include <boost/describe/class.hpp>
-
 #include "hosts/objects/cluster_profile.h"
 
 namespace tools {
@@ -41,7 +39,5 @@ struct WorkerConfig {
     std::string runtime() const { return runtime_socket.empty() ? kOwnRuntime : runtime_socket; }
     bool operator==(const WorkerConfig&) const = default;
 };
-BOOST_DESCRIBE_STRUCT(WorkerConfig, (),
-                      (name, address, host_directory, servers, programs, path, runtime_socket))
 
 }  // namespace tools

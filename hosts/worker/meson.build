@@ -9,5 +9,6 @@ sources += files(
   'runtime.cc',
   'service.cc',
   'supervisor.cc',
+  'worker_config.cc',
   'worker_host.cc',
 )

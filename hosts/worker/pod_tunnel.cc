@@ -12,7 +12,6 @@
 #include "api/ip.h"
 #include "base/bytes.h"
 #include "base/random.h"
-#include "hosts/upstream_flags/table.h"
 #include "hosts/worker/layout.h"
 
 namespace tools {
@@ -160,16 +159,15 @@ std::string PortForwardCodec::read(std::string_view bytes) {
     return out;
 }
 
-std::shared_ptr<const net::Proxy> pod_tunnel_proxy(const Spec& settings) {
-    if (!settings.contains(kPodNetworkKey)) return nullptr;
+std::shared_ptr<const net::Proxy> pod_tunnel_proxy(const Config& config) {
+    if (config.store.pod_network.empty()) return nullptr;
     auto out = std::make_shared<net::Proxy>();
-    out->unix_socket = setting_of(settings, "host-dir") + "/" + kPodTunnelSocket;
-    out->applies = [cidrs =
-                        setting_of(settings, "cluster-cidr")](const net::ClientOptions& client) {
+    out->unix_socket = config.host_dir + "/" + kPodTunnelSocket;
+    out->applies = [cidrs = config.controllers.cluster_cidrs](const net::ClientOptions& client) {
         // Not for pods/proxy, which would then reach ports that listen only on loopback.
         const auto ip = api::read_ip(client.endpoint.host);
         if (!ip || !client.tls || !client.tls->server_name.ends_with(".svc")) return false;
-        for (const auto& text : hosts::upstream_flags::split_fields(cidrs, ','))
+        for (const auto& text : cidrs)
             if (const auto cidr = api::read_cidr(text); cidr && cidr->holds(ip->address))
                 return ::access(kWorkerConfig, F_OK) != 0;
         return false;
@@ -180,17 +178,18 @@ std::shared_ptr<const net::Proxy> pod_tunnel_proxy(const Spec& settings) {
 base::Status start_pod_tunnel(base::Loop& loop, base::TaskGroup& tasks,
                               const std::string& host_directory) {
     TRY(const MasterHost host, MasterHost::open(host_directory));
-    TRY(Spec settings, host.settings());
-    const auto proxy = pod_tunnel_proxy(settings);
+    TRY(const Config config, host.config());
+    const auto proxy = pod_tunnel_proxy(config);
     if (!proxy) return {};
     TRY(const auto api, net::Endpoint::parse(host.api_url()));
     const auto server =
         std::make_shared<TunnelServer>(loop, tasks, net::ClientOptions{api, host.api_tls()});
-    for (const char* key : {"kubelet-client-certificate", "kubelet-client-key"})
-        settings.try_emplace(key, 1, host.files().kubelet_client());
-    server->kubelet_tls = {.ca = {setting_of(settings, "kubelet-certificate-authority")},
-                           .certificate = {setting_of(settings, "kubelet-client-certificate")},
-                           .key = {setting_of(settings, "kubelet-client-key")}};
+    const auto or_own = [&](const std::string& file) {
+        return file.empty() ? host.files().kubelet_client() : file;
+    };
+    server->kubelet_tls = {.ca = {config.api.kubelet_ca},
+                           .certificate = {or_own(config.api.kubelet_certificate)},
+                           .key = {or_own(config.api.kubelet_key)}};
     server->kubelet_tls.skip_verify = server->kubelet_tls.ca.empty();
     const std::string& path = proxy->unix_socket;
     try {

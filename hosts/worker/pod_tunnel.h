@@ -10,7 +10,7 @@ namespace tools {
 
 // For the member with this config.yaml; null without pod-network. It applies to the TLS clients of
 // Services whose endpoints are in cluster-cidr, unless the host is a worker. Any thread.
-std::shared_ptr<const net::Proxy> pod_tunnel_proxy(const Spec& settings);
+std::shared_ptr<const net::Proxy> pod_tunnel_proxy(const Config& config);
 
 // Serves that proxy, if there is one, until `tasks` stops. On `loop`.
 base::Status start_pod_tunnel(base::Loop& loop, base::TaskGroup& tasks,

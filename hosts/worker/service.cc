@@ -298,21 +298,6 @@ base::Status serve_volumes(const json::value& node, const std::string& directory
     return out;
 }
 
-base::Result<WorkerConfig> read_worker_config() {
-    TRY(const std::string text, base::read_file(kWorkerConfig));
-    const auto value = api::parse_yaml(text);
-    if (!value) return value.error().with_context(kWorkerConfig);
-    TRY(auto out, decode_json<WorkerConfig>(*value, kWorkerConfig));
-    const json::value known = json::value_from(out);
-    for (const auto& entry : value->get_object())
-        if (!known.get_object().contains(entry.key()))
-            return base::invalid_argument(
-                fmt::format("{}: unknown key {}", kWorkerConfig, std::string(entry.key())));
-    if (const std::string why = api::bad_dns1123_subdomain(out.name); !why.empty())
-        return base::invalid_argument(fmt::format("{}: name: {}", kWorkerConfig, why));
-    return out;
-}
-
 base::Result<ClusterProfile> read_saved_profile() {
     TRY(const std::string text, base::read_file(worker_file("profile")));
     return parse_profile(text);

@@ -3,6 +3,7 @@
 // profile. It reports what fails in kWorkerStatus and on its Node. Blocking; main thread.
 
 #include "hosts/worker/programs.h"
+#include "hosts/worker/worker_config.h"
 
 namespace tools {
 
@@ -10,8 +11,6 @@ namespace tools {
 // executable is replaced, it runs the new one, and stops nothing.
 base::Status serve_worker();
 
-// NotFound if this host is no worker.
-base::Result<WorkerConfig> read_worker_config();
 // The copy of the profile with which a worker starts.
 base::Result<ClusterProfile> read_saved_profile();
 base::Status save_profile(const ClusterProfile& cluster);

@@ -72,7 +72,7 @@ base::Status install_worker(const WorkerConfig& config, const ApiEndpoint& api) 
     TRY(const std::string pem, request_node_certificate(api, config.name, kWorkerPatience / 3));
     TRY_VOID(stop_worker());
     // First, so that coxctl leave removes an interrupted setup.
-    TRY_VOID(update_file(kWorkerConfig, api::to_yaml(json::value_from(config))));
+    TRY_VOID(update_file(kWorkerConfig, worker_config_text(config)));
     TRY_VOID(base::make_directories(worker_file("images")));
     TRY_VOID(update_file(worker_file("pki/node.pem"), pem));
     TRY_VOID(save_profile(cluster));

@@ -7,7 +7,7 @@
 
 #include "hosts/engine/operation.h"
 #include "hosts/operations/plan.h"
-#include "hosts/settings/setting_classes.h"
+#include "hosts/settings/hazards.h"
 
 namespace tools {
 namespace {
@@ -208,8 +208,8 @@ TEST(Rollout, OnlyRemovalsFromStagedAndFixedSettingsAreHazards) {
     const auto hazards = [](const char* from, const char* to) {
         return setting_hazards(*parse_spec(from, ""), *parse_spec(to, ""), 1000).size();
     };
-    EXPECT_EQ(hazards("", "vip: a"), 0U);
-    EXPECT_EQ(hazards("vip: a", ""), 1U);
+    EXPECT_EQ(hazards("", "vip: 10.0.0.1"), 0U);
+    EXPECT_EQ(hazards("vip: 10.0.0.1", ""), 1U);
     EXPECT_EQ(hazards("", "service-account-issuer: b"), 1U);
     EXPECT_EQ(hazards("", "api-audiences: b"), 1U);
     EXPECT_EQ(hazards("", "authorization-mode: RBAC"), 1U);

@@ -21,14 +21,11 @@ TEST(Settings, ValuesStayText) {
     EXPECT_EQ(settings->text("absent", "fallback"), "fallback");
 }
 
-TEST(Settings, ReadsListsAliasesAndBooleans) {
-    const auto settings = parse_settings(
-        "a: &x [https://h:1, b]\nc: *x\nd:\n- e\nstandby: Yes\ninsecure: false\n", "f");
+TEST(Settings, ReadsListsAndAliases) {
+    const auto settings = parse_settings("a: &x [https://h:1, b]\nc: *x\nd:\n- e\n", "f");
     ASSERT_TRUE(settings);
     EXPECT_EQ(settings->list("c"), Texts({"https://h:1", "b"}));
     EXPECT_EQ(settings->list("d"), Texts({"e"}));
-    EXPECT_TRUE(settings->is_true("standby"));
-    EXPECT_FALSE(settings->is_true("insecure"));
 }
 
 TEST(Settings, KeepsRepeatedKeysWithTheirLines) {

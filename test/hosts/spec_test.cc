@@ -34,7 +34,7 @@ TEST(Spec, FilesCanNameEachOther) {
     ASSERT_TRUE(base::write_file_atomic(*directory + "/one", "$FILES/two"));
     const Spec spec = *read_spec(*directory + "/spec");
     ASSERT_TRUE(install_spec_files(spec, *directory));
-    const std::string one = setting_of(resolve_spec(spec, {*directory, ""}), "a");
+    const std::string one = resolve_spec(spec, {*directory, ""}).at("a").front();
     remove_unused_spec_files(*directory, one);
     EXPECT_EQ(*base::read_file(*base::read_file(one)), "end");
     remove_unused_spec_files(*directory, "");

@@ -14,7 +14,9 @@ namespace tools {
 namespace {
 
 WorkerView fit_worker() {
-    WorkerView out{.cluster = profile_of(resolve_spec({{kPodNetworkKey, {kFlannel}}}, {})).value()};
+    WorkerView out{
+        .cluster =
+            profile_of(*config_of(resolve_spec({{kPodNetworkKey, {kFlannel}}}, {}))).value()};
     for (const std::string name :
          {"kubelet", "kube-proxy", "nft", "ip", "containerd", "containerd-shim-runc-v2", "ctr",
           "runc", "coredns", "ptp", "loopback", "host-local", "portmap", "flanneld"})

@@ -198,7 +198,7 @@ def the_config_file_drops_nothing_silently():
         "enable-admission-plugins:\n- name: X\n": ":1: enable-admission-plugins takes a list of plain values",
         "name: [a, b]\n": "config.yaml:1: name takes exactly one value",
         "name:\n": "config.yaml:1: name has no value",
-        "listen-client: []\n": "config.yaml:1: listen-client must not be empty",
+        "listen-client: []\n": "config.yaml:1: --listen-client must not be empty",
         "name: a\n  b: c\n": "config.yaml:2: invalid YAML",
         f"# comment\rname: a\r{last}\r": "--etcd-compaction-interval",
         f"\ufeff---\r\nname: a\r\nname: a\r\n{last}\r\n---\r\n": "--etcd-compaction-interval",

@@ -12,6 +12,8 @@ ALLOWED = {
     "raft": {"raft", "base", "net"},
     "kvstore": {"kvstore", "raft", "net", "base"},
     "hosts": {"hosts", "client", "api", "kvstore", "net", "base"},
+    # Config holds the components' own options.
+    "hosts/settings": {"hosts", "apiserver", "controllers", "client", "api", "kvstore", "net", "base"},
     "hosts/upstream_flags": {"hosts", "api", "base"},
     "api": {"api", "base"},
     "schema": {"schema", "api", "base"},
@@ -75,7 +77,7 @@ for file in sorted(file for room in ALLOWED for file in (ROOT / room).rglob("*")
             faults["arrows"].append(f"{name} includes {include}: raft/ uses net/ in its transport only")
         if room == "apiserver" and target == "kvstore" and include not in CLIENT_SIDE:
             faults["arrows"].append(f"{name} includes {include}: {room}/ sees the store through its client only")
-        if room == "hosts" and target == "kvstore" and not include.startswith(("kvstore/admin/", "kvstore/backup/", "kvstore/errors.h", *CLIENT_SIDE)):
+        if room == "hosts" and target == "kvstore" and not include.startswith(("kvstore/admin/", "kvstore/backup/", "kvstore/settings.h", *CLIENT_SIDE)):
             faults["arrows"].append(f"{name} includes {include}: hosts/ uses the datastore through its client, kvstore/admin/ and kvstore/backup/ only")
         if room == target == "hosts" and host_layer(include) > host_layer(name):
             faults["arrows"].append(f"{name} includes {include}, which is in a higher layer of hosts/meson.build")

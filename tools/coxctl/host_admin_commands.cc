@@ -132,19 +132,20 @@ base::Result<std::vector<Row>> host_certificates() {
     TRY_VOID(add("administrator", files.kubeconfig(),
                  admin.client.tls.value_or(net::ClientTls()).certificate.pem));
     // It is missing until the server has run in this release.
-    Spec settings = host.settings().value_or(Spec());
-    settings.try_emplace("kubelet-client-certificate", 1, files.kubelet_client());
-    const std::string kubelet_client = setting_of(settings, "kubelet-client-certificate");
+    const ApiConfig own = host.config().value_or(Config()).api;
+    const std::string kubelet_client =
+        own.kubelet_certificate.empty() ? files.kubelet_client() : own.kubelet_certificate;
     if (const auto pem = base::read_file(kubelet_client))
         TRY_VOID(add("kubelet client", kubelet_client, *pem));
     TRY(const hosts::Keyring keyring, files.open_keyring());
     if (keyring.is_adopted)
-        for (const auto& [what, key] : {std::pair("API server", "tls-cert-file"),
-                                        {"front-proxy client", "proxy-client-cert-file"},
-                                        {"front-proxy CA", "requestheader-client-ca-file"}}) {
-            if (!settings.contains(key)) continue;
-            TRY(const std::string pem, base::read_file(setting_of(settings, key)));
-            TRY_VOID(add(what, setting_of(settings, key), pem));
+        for (const auto& [what, file] :
+             {std::pair("API server", own.serving_certificate),
+              {"front-proxy client", own.authentication.front_proxy.client_certificate},
+              {"front-proxy CA", own.authentication.front_proxy.ca_file}}) {
+            if (file.empty()) continue;
+            TRY(const std::string pem, base::read_file(file));
+            TRY_VOID(add(what, file, pem));
         }
     for (const auto& a : keyring.external_cas)
         TRY_VOID(add("external CA", files.users_authority(), a.pair.certificate));
@@ -235,10 +236,10 @@ base::Status certs_renew() {
     for (const auto& name : flags.names)
         if (auto valid = hosts::parse_api_name(name); !valid)
             return valid.error().with_context("--add-name");
-    TRY(const Spec settings, flags.removed_names.empty() ? Spec() : host.settings());
+    TRY(const Config config, flags.removed_names.empty() ? Config() : host.config());
     for (const auto& name : flags.removed_names)
         if (const auto api = hosts::parse_api_name(name);
-            api && api->host == setting_of(settings, "vip") && !flags.drops_cas)
+            api && api->host == config.store.vip && !flags.drops_cas)
             return base::invalid_argument("--remove-name " + name +
                                           " cuts off the clients of the VIP; change vip with "
                                           "coxctl config apply, or add --force");
@@ -316,7 +317,7 @@ base::Result<RunbookFacts> runbook_facts() {
     facts.directory = host.files().directory();
     facts.api_ca = host.files().api_authority();
     facts.state = host.state();
-    facts.has_vip = !setting_of(host.settings().value_or(Spec()), "vip").empty();
+    facts.has_vip = !host.config().value_or(Config()).store.vip.empty();
     TRY(const Target store, host_target(host));
     const auto list = call_at<pb::MemberListResponse>(store, "/etcdserverpb.Cluster/MemberList",
                                                       pb::MemberListRequest());

@@ -75,7 +75,7 @@ void check_after(const MasterHost& host) {
         retry_for(base::Millis(10'000), [&] {
             return diagnose(gather_facts(host, {.is_quick = true})).findings.empty();
         });
-    if (!host.is_standby() && !setting_of(host.settings().value_or(Spec()), "vip").empty())
+    if (!host.is_standby() && !host.config().value_or(Config()).store.vip.empty())
         retry_for(base::Millis(10'000), [&] { return vip_problem(host).empty(); });
     print_checkup(host.files().directory(), "now");
 }
@@ -102,9 +102,9 @@ base::Status read_worker_flags() {
 }
 
 // `api` is as for plan_worker().
-base::Status plan_member_worker(const MasterHost& host, const Spec& settings,
+base::Status plan_member_worker(const MasterHost& host, const Config& config,
                                 const ApiEndpoint* api) {
-    TRY(const ClusterProfile cluster, profile_of(settings));
+    TRY(const ClusterProfile cluster, profile_of(config));
     TRY_VOID(check_worker_address(address_towards(host.api_url()).value_or(""), cluster));
     TRY(flags.worker, plan_worker(flags.worker, cluster, api, flags.join.replaces));
     return {};
@@ -193,11 +193,11 @@ base::Status write_first_host(const MasterHost& host, const hosts::Keyring& keyr
 
 // Makes the VIP, if there is one, the endpoint in kubeconfigs. Returns its URL, or "".
 base::Result<std::string> plan_vip(const MasterHost& host) {
-    TRY(Spec settings, spec_from_lines(flags.settings));
-    const net::Endpoint vip{setting_of(settings, "vip"), flags.host.api_port};
+    TRY(Config config, config_of_lines(flags.settings));
+    const net::Endpoint vip{config.store.vip, flags.host.api_port};
     if (vip.host.empty()) return "";
-    settings["listen-api"] = {net::Endpoint{listen_address(host.address()), vip.port}.to_string()};
-    TRY_VOID(check_vip(settings));
+    config.api.listen_api = net::Endpoint{listen_address(host.address()), vip.port}.to_string();
+    TRY_VOID(check_vip(config));
     const std::string url = "https://" + vip.to_string();
     TRY_VOID(check_vip_is_free(vip.host));
     flags.api_names.push_back(vip.to_string());
@@ -262,7 +262,8 @@ base::Status init() {
     TRY(const std::string vip_url, plan_vip(host));
     TRY(const hosts::Keyring keyring, first_keyring(host));
     TRY(const Spec spec, spec_from_lines(keyring.settings));
-    if (flags.is_worker) TRY_VOID(plan_member_worker(host, resolve_spec(spec, {}), nullptr));
+    TRY(const Config config, config_of(resolve_spec(spec, {})));
+    if (flags.is_worker) TRY_VOID(plan_member_worker(host, config, nullptr));
     say("initializing the first control-plane node, {}, at {}", host.name(), host.address());
     if (flags.dry_run) {
         if (!keyring.is_adopted) TRY_VOID(check_dry_run(host, keyring));
@@ -302,8 +303,8 @@ base::Status join() {
     if (flags.is_only_worker) return join_worker(flags.worker, flags.join);
     if (flags.is_worker)
         flags.join.check = [](const MasterHost& host, const ApiEndpoint& api) -> base::Status {
-            TRY(const Spec settings, host.settings());
-            return plan_member_worker(host, settings, &api);
+            TRY(const Config config, host.config());
+            return plan_member_worker(host, config, &api);
         };
     TRY_VOID(join_host(flags.join));
     if (flags.dry_run) return {};

@@ -47,9 +47,9 @@ base::Status print_local_snapshots(const std::string& directory) {
 
 base::Status print_snapshots() {
     if (const auto host = MasterHost::open(flags.host.directory); host && s3_flags.url.empty()) {
-        TRY(const Spec settings, host->settings());
-        if (setting_of(settings, "snapshot-s3-url").empty())
-            return print_local_snapshots(setting_of(settings, "snapshot-dir"));
+        TRY(const Config config, host->config());
+        if (config.store.snapshot_s3.url.empty())
+            return print_local_snapshots(config.store.snapshot_dir);
     }
     TRY(const S3Bucket bucket, open_snapshot_bucket(s3_flags, flags.host.directory));
     TRY(const auto objects, list_snapshots(bucket, ""));

@@ -135,16 +135,11 @@ base::Result<apiserver::ApiServerOptions> server_options(const Config& config) {
     options.insecure = config.insecure;
     options.kubelets = kubelet_options(config);
     TRY(options.egress, apiserver::Egress::read(config.api.egress_file));
-    const net::HttpsProxySettings https{config.api.https_proxy,
-                                        fmt::to_string(fmt::join(config.api.no_proxy, ","))};
-    const auto proxy = https.or_environment().proxy();
+    const auto proxy = config.api.proxy().or_environment().proxy();
     if (!proxy) return proxy.error().with_context("--https-proxy");
     options.egress.https = *proxy;
-    if (!config.store.pod_network.empty() && !options.egress.names.contains("cluster"))
-        options.egress.cluster =
-            pod_tunnel_proxy({{kPodNetworkKey, {}},
-                              {"host-dir", {config.host_dir}},
-                              {"cluster-cidr", config.controllers.cluster_cidrs}});
+    if (!options.egress.names.contains("cluster") && !config.store.pod_network.empty())
+        options.egress.cluster = pod_tunnel_proxy(config);
     if (!options.egress.control_plane) options.egress.control_plane = *proxy;
     TRY_VOID(configure_proxy_protocol(config, &options.http));
     options.audit = config.api.audit;
@@ -209,8 +204,7 @@ struct ApiLoop {
             TRY(auto options, remote_store_options(config));
             store = kvstore::make_remote_client(loop, std::move(options));
         }
-        TRY(const base::Millis interval,
-            base::parse_duration("--etcd-compaction-interval", config.api.compaction_interval));
+        const base::Millis interval = config.api.compaction_interval;
         if (interval > interval.zero() && sequencer == nullptr)
             tasks.spawn("compaction", kvstore::compact_history(store, interval));
         store = kvstore::make_prefixed_client(store, config.store_prefix);
@@ -259,7 +253,7 @@ struct ApiLoop {
 
     // Those that want to become masters, too, ask here.
     base::Status admit_hosts(StoreRole* local) {
-        TRY(const hosts::Lifetimes lives, lifetimes(config));
+        const hosts::Lifetimes& lives = config.lifetimes;
         hosts::JoinService::Options join{host_files(config), lives, {client_url(config)}};
         if (local == nullptr) join.stores = config.store_endpoints;
         join.has_workers = !config.store.pod_network.empty();
@@ -377,7 +371,7 @@ base::Status ApiRole::check(Config config) {
     if (!config.api.audit.path.empty() && config.api.audit.path != "-")
         if (auto writable = check_writable(std::exchange(config.api.audit.path, "-")); !writable)
             return writable.error().with_context("--audit-log-path");
-    config.api.compaction_interval = "0s";
+    config.api.compaction_interval = {};
     config.store_endpoints = {client_url(config)};
     TRY(const auto options, server_options(config));
     const ApiRole role(std::make_unique<Impl>(std::move(config)));

@@ -1,7 +1,5 @@
 #include "tools/coxswain/check_config.h"
 
-#include <CLI/CLI.hpp>
-
 #include "apiserver/encryption/readability.h"
 #include "apiserver/encryption/transformer.h"
 #include "base/blocking.h"
@@ -11,6 +9,7 @@
 #include "kvstore/remote_client.h"
 #include "tools/coxswain/control_role.h"
 #include "tools/coxswain/host_role.h"
+#include "tools/coxswain/metric_settings.h"
 
 namespace tools {
 namespace {
@@ -92,22 +91,12 @@ base::Task<void> check_data(base::Loop* loop, const Config* config, std::string 
     co_return base::Status();
 }
 
-}  // namespace
-
-base::Status check_server_config(const std::string& file, const std::string& data, bool inspects) {
-    constexpr FlagGroups kGroups{.store = true, .api = true, .election = true, .controllers = true};
-    CLI::App app{"", "coxswain server"};
-    Config config;
-    add_flags(app, config, kGroups);
-    try {
-        app.parse(std::vector<std::string>{"--config=" + file});
-    } catch (const CLI::Error& error) {
-        return base::invalid_argument(error.what());
-    }
-    base::set_log_level(base::LogLevel::kWarn);
-    TRY_VOID(complete(&config, kGroups));
+base::Status check_roles(ConfigReader& reader, const std::string& data, bool inspects) {
+    const Config& config = reader.config;
+    TRY_VOID(metric_filter(config));
+    TRY_VOID(complete(reader, subcommand::kServer));
     if (!inspects) TRY_VOID(HostRole::prepare(config));
-    TRY_VOID(validate(config, kGroups));
+    TRY_VOID(validate(config, subcommand::kServer));
     TRY_VOID(StoreRole::check(config));
     if (config.standby) return {};
     TRY_VOID(ApiRole::check(config));
@@ -115,6 +104,17 @@ base::Status check_server_config(const std::string& file, const std::string& dat
     if (data.empty()) return {};
     return base::run_blocking<void>(
         [&](base::Loop& loop) { return check_data(&loop, &config, data, inspects); });
+}
+
+}  // namespace
+
+base::Status check_server_config(const std::string& file, const std::string& data, bool inspects) {
+    base::set_log_level(base::LogLevel::kWarn);
+    ConfigReader reader(subcommand::kServer, "server");
+    TRY_VOID(reader.add_config_file(file));
+    TRY_VOID(reader.apply());
+    const auto valid = check_roles(reader, data, inspects);
+    return valid ? valid : with_origin(valid.error(), reader.given());
 }
 
 }  // namespace tools

@@ -6,9 +6,10 @@
 
 #include "base/log.h"
 #include "hosts/system/own_address.h"
-#include "hosts/objects/cluster_profile.h"
+#include "base/duration.h"
 #include "net/http.h"
 #include "tools/coxswain/auto_tls.h"
+#include "base/schedule.h"
 
 namespace tools {
 
@@ -34,22 +35,6 @@ void use_host_files(Config* c) {
 
 }  // namespace
 
-net::TlsFiles Config::peer_files() const {
-    const net::TlsFiles& peer_tls = store.peer_tls;
-    net::TlsFiles out = tls;
-    if (!peer_tls.ca.empty()) out.ca = peer_tls.ca;
-    if (!peer_tls.certificate.empty()) {
-        out.certificate = peer_tls.certificate;
-        out.key = peer_tls.key;
-        out.client_certificate = out.client_key = "";
-    }
-    if (!peer_tls.client_certificate.empty()) {
-        out.client_certificate = peer_tls.client_certificate;
-        out.client_key = peer_tls.client_key;
-    }
-    return out;
-}
-
 base::Result<std::vector<net::Endpoint>> store_endpoints(const Config& c, bool* secure) {
     constexpr std::string_view kUnix = "unix://";
     std::vector<net::Endpoint> out;
@@ -73,16 +58,24 @@ hosts::HostFiles host_files(const Config& c) {
     return hosts::HostFiles(c.host_dir);
 }
 
-base::Result<hosts::Lifetimes> lifetimes(const Config& c) {
-    return hosts::parse_lifetimes(c.certificate_lifetime, c.authority_lifetime);
+base::Result<Times> snapshot_times(const StoreConfig& c) {
+    constexpr const char* kFlag = "--snapshot-schedule";
+    if (c.snapshot_schedule.empty()) return Times([](auto) { return std::nullopt; });
+    if (const auto often = base::parse_duration(kFlag, c.snapshot_schedule)) {
+        if (*often < base::Millis(1000))
+            return base::invalid_argument(std::string(kFlag) + " must be at least 1s");
+        return Times([every = *often](auto time) { return std::optional(time + every); });
+    }
+    auto schedule = base::Schedule::parse(c.snapshot_schedule);
+    if (!schedule) return schedule.error().with_context(kFlag);
+    return Times([s = *schedule](auto time) { return s.next(time); });
 }
 
-base::Status complete(Config* c, FlagGroups groups) {
-    const auto release = api::parse_release(c->emulated_version);
-    if (!release) return release.error().with_context("--emulated-version");
-    TRY(const auto gates, hosts::upstream_flags::parse_feature_gates(c->feature_gates, *release));
-    api::emulate(*release, gates);
-    TRY_VOID(c->upstream_flags->check_deferred(*release));
+base::Status complete(ConfigReader& reader, Commands commands) {
+    Config* const c = &reader.config;
+    TRY(const auto gates, hosts::upstream_flags::parse_feature_gates(c->feature_gates, c->release));
+    api::emulate(c->release, gates);
+    TRY_VOID(reader.upstream().check_deferred(c->release));
     use_host_files(c);
     c->store_prefix = std::filesystem::path("/./" + c->store_prefix).lexically_normal();
     if (c->store_prefix.ends_with('/')) c->store_prefix.pop_back();
@@ -106,51 +99,15 @@ base::Status complete(Config* c, FlagGroups groups) {
         LOG_INFO("main", "{} defaults to {}, from this host's default route", flag, *out);
         return {};
     };
-    if (groups.store) {
+    if ((commands & subcommand::kWithStore) != 0) {
         TRY_VOID(advertise(c->store.listen_peer, "--advertise-peer", scheme, true,
                            &c->store.advertise_peer));
         TRY_VOID(advertise(c->store.listen_client.front(), "--advertise-client", scheme, true,
                            &c->store.advertise_client));
     }
-    if (groups.api)
+    if ((commands & subcommand::kWithApi) != 0)
         TRY_VOID(advertise(c->api.listen_api, "--advertise-address", "", false,
                            &c->api.advertise_address));
-    return {};
-}
-
-base::Status validate(const Config& c, FlagGroups groups) {
-    if (c.name.empty()) return base::invalid_argument("--name must not be empty");
-    const bool has_other_credentials = (groups.api && !groups.store) || !c.kubeconfig.empty();
-    if (!c.insecure && !c.is_etcd &&
-        !(has_other_credentials && c.tls.ca.empty() && c.tls.certificate.empty())) {
-        TRY_VOID(check_file(c.tls.ca, "--ca-file"));
-        TRY_VOID(check_file(c.tls.certificate, "--cert-file"));
-        TRY_VOID(check_file(c.tls.key, "--key-file"));
-        TRY_VOID(check_pair(c.tls.client_certificate, c.tls.client_key, "--client"));
-    }
-    if (!c.store.vip.empty() && c.host_dir.empty())
-        return base::invalid_argument("--vip works only on a node that coxctl has set up");
-    if (!c.store.pod_network.empty()) {
-        if (c.host_dir.empty())
-            return base::invalid_argument(
-                "--pod-network works only on a node that coxctl has set up");
-        TRY_VOID(profile_of({{kPodNetworkKey, {c.store.pod_network}},
-                             {"cluster-cidr", c.controllers.cluster_cidrs},
-                             {"service-cluster-ip-range", {c.api.service_range}}}));
-    }
-    TRY_VOID(lifetimes(c));
-    TRY_VOID(base::parse_duration("--shutdown-delay-duration", c.shutdown_delay));
-    bool secure = true;
-    TRY_VOID(store_endpoints(c, &secure));
-    if (groups.api_client && c.api_endpoint.empty() && c.kubeconfig.empty())
-        return base::invalid_argument("--server is required");
-    if (!c.api_endpoint.empty()) TRY_VOID(check_address(c.api_endpoint, "--server"));
-    if (groups.store) TRY_VOID(check(c.store, c.name, c.insecure));
-    if (groups.api) TRY_VOID(check(c.api, c.insecure));
-    if (groups.controllers) TRY_VOID(check(c.controllers));
-    if (groups.election) TRY_VOID(check(c.election));
-    if (groups.election) TRY_VOID(c.serving.check(c.insecure));
-    if (groups.hollow) TRY_VOID(check(c.hollow));
     return {};
 }
 

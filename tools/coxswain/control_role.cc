@@ -139,30 +139,6 @@ struct ControlRole::Impl {
         return {};
     }
 
-    base::Status read_autoscaler(controllers::AutoscalerOptions* out) const {
-        const auto read = [](const char* name, const std::string& text,
-                             auto* into) -> base::Status {
-            const std::string flag = std::string("--horizontal-pod-autoscaler-") + name;
-            TRY(const base::Millis duration, base::parse_duration(flag.c_str(), text));
-            *into = std::chrono::duration_cast<std::remove_pointer_t<decltype(into)>>(duration);
-            return {};
-        };
-        TRY_VOID(read("sync-period", config.controllers.autoscaler_sync_period, &out->sync_period));
-        TRY_VOID(read("downscale-stabilization",
-                      config.controllers.autoscaler_downscale_stabilization,
-                      &out->downscale_stabilization));
-        TRY_VOID(read("cpu-initialization-period",
-                      config.controllers.autoscaler_cpu_initialization_period,
-                      &out->cpu_initialization_period));
-        TRY_VOID(read("initial-readiness-delay",
-                      config.controllers.autoscaler_initial_readiness_delay,
-                      &out->initial_readiness_delay));
-        out->tolerance = config.controllers.autoscaler_tolerance;
-        if (out->sync_period > base::Millis(0)) return {};
-        return base::invalid_argument(
-            "--horizontal-pod-autoscaler-sync-period must be greater than 0");
-    }
-
     base::Result<scheduler::Configuration> scheduler_configuration() const {
         if (config.election.scheduler_config.empty()) return scheduler::default_configuration();
         TRY(const std::string text, base::read_file(config.election.scheduler_config));
@@ -233,7 +209,7 @@ struct ControlRole::Impl {
         TRY(options.disabled, controllers::disabled_controllers(config.controllers.selection));
         TRY_VOID(read_keys(&options));
         options.sign_certificate = certificate_signer(config);
-        TRY_VOID(read_autoscaler(&options.autoscaler));
+        options.autoscaler = config.controllers.autoscaler;
         if (config.controllers.allocate_node_cidrs) {
             TRY(options.node_ranges,
                 controllers::node_blocks(

@@ -34,6 +34,7 @@
 #include "tools/coxswain/upstream_program.h"
 #include "tools/coxswain/validate_objects.h"
 #include "tools/describe.h"
+#include "tools/coxswain/flags.h"
 
 // So that it does not pull glibc's allocator into a static program.
 #pragma weak mallopt
@@ -41,14 +42,16 @@
 namespace {
 
 using tools::Config;
-using tools::FlagGroups;
 
 // For the processes of supervised roles.
 std::vector<std::string> g_command_line;
 // Of a control-plane node.
 std::optional<tools::ConfigTrial> g_trial;
+// Where the settings come from, once they are read.
+tools::GivenSettings g_given;
 
-int fail(const base::Error& error) {
+int fail(const base::Error& cause) {
+    const base::Error error = tools::with_origin(cause, g_given);
     fmt::print(stderr, "coxswain: {}\n", error.message);
     if (g_trial && g_trial->revert(error.message).value_or(false)) tools::restart_after_exit();
     return 1;
@@ -77,16 +80,16 @@ void stop_when_removed(tools::StoreRole& store) {
 
 // For --shutdown-delay-duration, or until the next signal.
 void serve_on(const Config& config, const sigset_t& signals) {
-    const auto delay = base::parse_duration("--shutdown-delay-duration", config.shutdown_delay);
-    const bool waits = delay && *delay > delay->zero();
+    const base::Millis delay = config.shutdown_delay;
+    const bool waits = delay > delay.zero();
     // What was acknowledged is in the log.
     if (!waits && config.is_test_fixture) std::_Exit(0);
     if (!waits) return;
-    LOG_INFO("main", "shutting down: readiness checks now fail; serving for another {}",
-             config.shutdown_delay);
+    LOG_INFO("main", "shutting down: readiness checks now fail; serving for another {}s",
+             std::chrono::duration<double>(delay).count());
     timespec time{};
-    time.tv_sec = delay->count() / 1000;
-    time.tv_nsec = delay->count() % 1000 * 1'000'000;
+    time.tv_sec = delay.count() / 1000;
+    time.tv_nsec = delay.count() % 1000 * 1'000'000;
     sigtimedwait(&signals, nullptr, &time);
 }
 
@@ -262,14 +265,14 @@ int run_hollow_nodes(const Config& c, const sigset_t& s) {
 }
 
 // `coxswain __controllers` or `__scheduler`, with the flags of the server that started it.
-int run_supervised(Config config, const sigset_t& signals, bool is_scheduler) {
+int run_supervised(tools::ConfigReader& reader, const sigset_t& signals, bool is_scheduler) {
     auto channel = tools::RoleChannel::inherit();
     if (!channel) return fail(channel.error());
     pthread_setname_np(pthread_self(), is_scheduler ? "coxswain-sched" : "coxswain-ctrl");
     // When memory runs out, the kernel kills this process before the store's.
     std::ofstream("/proc/self/oom_score_adj") << 1000;
-    if (auto completed = tools::complete(&config, FlagGroups()); !completed)
-        return fail(completed.error());
+    if (auto completed = tools::complete(reader, 0); !completed) return fail(completed.error());
+    const Config& config = reader.config;
     auto control =
         tools::ControlRole::start(config, {.controllers = !is_scheduler, .scheduler = is_scheduler},
                                   {.supervisor = channel->get()});
@@ -283,34 +286,34 @@ int run_supervised(Config config, const sigset_t& signals, bool is_scheduler) {
 struct Command {
     const char* name;
     const char* help;
-    FlagGroups groups;
+    tools::Commands id;
     int (*run)(const Config&, const sigset_t&);
 };
 
 const Command kCommands[] = {
     {"server",
      "Run a complete control-plane node: datastore, API server, scheduler and controllers.",
-     {.store = true, .api = true, .election = true, .controllers = true},
+     tools::subcommand::kServer,
      run_server},
     {"store",
      "Run only a datastore member, which serves the etcd v3 API.",
-     {.store = true},
+     tools::subcommand::kStore,
      run_store},
     {"apiserver",
      "Run only the API server, against an external datastore.",
-     {.store_client = true, .api = true},
+     tools::subcommand::kApiServer,
      run_apiserver},
     {"controllers",
      "Run only the controllers, against an external API server.",
-     {.api_client = true, .election = true, .controllers = true},
+     tools::subcommand::kControllers,
      run_controllers},
     {"scheduler",
      "Run only the scheduler, against an external API server.",
-     {.api_client = true, .election = true},
+     tools::subcommand::kScheduler,
      run_scheduler},
     {"hollow-nodes",
      "Run simulated nodes, which register and report pod status without running containers.",
-     {.api_client = true, .hollow = true},
+     tools::subcommand::kHollowNodes,
      run_hollow_nodes},
 };
 
@@ -336,14 +339,16 @@ std::string version_line() {
     return fmt::format("coxswain {}", base::kVersion.text);
 }
 
-int run_command(const Command& command, Config& config, const sigset_t& signals) {
+int run_command(const Command& command, tools::ConfigReader& reader, const sigset_t& signals) {
+    const Config& config = reader.config;
+    g_given = reader.given();
     if (command.run == run_server && !config.host_dir.empty())
         if (auto first = g_trial.emplace(config.host_dir).count_start(); !first)
             return fail(first.error());
-    if (auto completed = tools::complete(&config, command.groups); !completed)
+    if (auto completed = tools::complete(reader, command.id); !completed)
         return fail(completed.error());
     if (auto ready = tools::HostRole::prepare(config); !ready) return fail(ready.error());
-    if (auto valid = tools::validate(config, command.groups); !valid) return fail(valid.error());
+    if (auto valid = tools::validate(config, command.id); !valid) return fail(valid.error());
     LOG_INFO("main", "starting {}", version_line());
     if (api::emulated_release() != api::kNewestRelease)
         LOG_INFO("main", "emulating Kubernetes {}", api::emulated_release().text());
@@ -352,7 +357,7 @@ int run_command(const Command& command, Config& config, const sigset_t& signals)
                {{"commit", std::string(base::kVersion.commit)},
                 {"version", std::string(base::kVersion.text)}})
         .set(1);
-    if (command.groups.api && base::anonymous_memory_bytes() == 0)
+    if ((command.id & tools::subcommand::kWithApi) != 0 && base::anonymous_memory_bytes() == 0)
         LOG_WARN("main", "/proc is not mounted, so --memory-limit cannot be enforced");
     return command.run(config, signals);
 }
@@ -364,21 +369,20 @@ int run_as(const tools::UpstreamProgram& program) {
     block_signals(&signals);
     program.follow_parent();
     CLI::App app;
-    Config config;
-    tools::add_flags(app, config, command.groups);
-    const auto runs = program.configure(std::span(g_command_line).subspan(1), app, &config);
+    tools::CommandFlags flags(app, command.id | program.own_flags, command.name);
+    const auto runs = program.configure(std::span(g_command_line).subspan(1), app, flags);
     if (!runs) return fail(runs.error());
     if (!*runs) return 0;
-    if (!config.is_test_fixture) base::use_huge_pages_when_busy();
-    return run_command(command, config, signals);
+    if (!flags.reader().config.is_test_fixture) base::use_huge_pages_when_busy();
+    return run_command(command, flags.reader(), signals);
 }
 
 // All commands in one App.
 int describe_all(int argc, char** argv) {
     CLI::App app{"Run a Kubernetes control plane and its datastore from one binary.", "coxswain"};
-    Config config;
+    std::list<tools::CommandFlags> flags;
     for (const auto& command : kCommands)
-        tools::add_flags(*app.add_subcommand(command.name, command.help), config, command.groups);
+        flags.emplace_back(*app.add_subcommand(command.name, command.help), command.id, command.name);
     simulate::Command simulation;
     tools::add_flags(*app.add_subcommand("simulate", tools::kSimulateHelp), simulation);
     app.add_subcommand("translate-flags", kTranslateHelp);
@@ -424,25 +428,24 @@ int main(int argc, char** argv) {
     for (Command command : kCommands) {
         if (command.name != (is_supervised || is_rehearsal ? "server" : first)) continue;
         if (is_rehearsal) command.run = run_rehearsal;
-        // An App of its own: only the outermost one reads a configuration file.
         CLI::App app{command.help, std::string("coxswain ") + command.name};
-        Config config;
-        tools::add_flags(app, config, command.groups);
-        auto arguments = config.upstream_flags->adapt(std::span(g_command_line).subspan(2));
+        tools::CommandFlags flags(app, command.id, command.name);
+        tools::ConfigReader& reader = flags.reader();
+        auto arguments = reader.upstream().adapt(std::span(g_command_line).subspan(2));
         if (!arguments) return fail(arguments.error());
         try {
             app.parse(std::vector(arguments->rbegin(), arguments->rend()));
         } catch (const CLI::ParseError& error) {
             return app.exit(error);
         }
-        tools::apply_diagnostics(app, config, config.name);
+        if (const auto read = flags.read(); !read) return fail(read.error());
         sigset_t signals;
         block_signals(&signals);
         base::use_huge_pages_when_busy();
-        if (is_supervised) return run_supervised(config, signals, first == "__scheduler");
-        for (const auto& note : config.upstream_flags->notes())
+        if (is_supervised) return run_supervised(reader, signals, first == "__scheduler");
+        for (const auto& note : reader.upstream().notes())
             LOG_INFO("main", "{}", note);
-        return run_command(command, config, signals);
+        return run_command(command, reader, signals);
     }
     if (!first.empty()) fmt::print(stderr, "coxswain: unknown command {}\n\n", first);
     return usage(stderr);

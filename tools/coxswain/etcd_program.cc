@@ -2,8 +2,6 @@
 
 #include <fmt/format.h>
 
-#include <CLI/CLI.hpp>
-
 #include "base/log.h"
 #include "hosts/system/own_address.h"
 #include "net/http.h"
@@ -82,18 +80,14 @@ base::Status join_existing_cluster(const std::string& name, StoreConfig* store) 
 
 }  // namespace
 
-void add_etcd_flags(CLI::App& app) {
-    app.add_option("--initial-cluster-state")->check(CLI::IsMember({"new", "existing"}));
-}
-
-base::Status complete_etcd(const CLI::App& app, Config* config) {
+base::Status complete_etcd(Config* config) {
     StoreConfig& store = config->store;
     config->is_etcd = true;
     config->is_test_fixture = store.without_fsync;
     TRY_VOID(complete_listeners(config));
     if (store.initial_cluster.size() == 1) store.initial_cluster.clear();
     store.restored_cluster = store.initial_cluster;
-    if (app["--initial-cluster-state"]->as<std::string>() != "existing") return {};
+    if (store.initial_cluster_state != "existing") return {};
     return join_existing_cluster(config->name, &store);
 }
 

@@ -5,10 +5,7 @@
 
 namespace tools {
 
-// Those that `coxswain store` lacks.
-void add_etcd_flags(CLI::App& app);
-
 // After parsing. InvalidArgument names etcd's flag.
-base::Status complete_etcd(const CLI::App& app, Config* config);
+base::Status complete_etcd(Config* config);
 
 }  // namespace tools

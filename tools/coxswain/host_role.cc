@@ -52,7 +52,8 @@ std::string own_api_url(const Config& c) {
 
 base::Result<hosts::KeeperOptions> keeper_options(const Config& c) {
     hosts::KeeperOptions out{host_files(c), {}, c.name, own_hosts(c), own_api_url(c), restart_self};
-    TRY(out.lifetimes, lifetimes(c));
+    TRY_VOID(c.lifetimes.check());
+    out.lifetimes = c.lifetimes;
     return out;
 }
 

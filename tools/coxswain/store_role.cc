@@ -142,8 +142,7 @@ struct ParsedSettings {
                                                                c.store.auto_compaction_retention));
         out.service.spool_directory = c.store.data_dir;
         out.service.bcrypt_cost = c.store.bcrypt_cost;
-        TRY(out.service.progress_interval,
-            base::parse_duration("--watch-progress-notify-interval", c.store.progress_interval));
+        out.service.progress_interval = c.store.progress_interval;
         TRY(out.service.jwt, token_signer(c));
         return out;
     }
@@ -347,8 +346,7 @@ struct StoreRole::Impl {
     base::Status begin_snapshots() {
         TRY(times, snapshot_times(config.store));
         if (config.store.snapshot_schedule.empty()) return {};
-        config.store.snapshot_s3.proxy = {config.api.https_proxy,
-                                          fmt::to_string(fmt::join(config.api.no_proxy, ","))};
+        config.store.snapshot_s3.proxy = config.api.proxy();
         if (!config.store.snapshot_s3.url.empty())
             uploader = std::make_unique<SnapshotUploader>(
                 SnapshotUploader::Options{config.store.snapshot_s3, snapshot_dir(), config.name, identity.cluster,

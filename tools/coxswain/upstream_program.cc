@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 #include <unistd.h>
 
+#include <CLI/CLI.hpp>
 #include <csignal>
 #include <filesystem>
 #include <thread>
@@ -17,17 +18,17 @@
 #include "net/pki.h"
 #include "scheduler/configuration.h"
 #include "tools/coxswain/etcd_program.h"
-#include "tools/coxswain/flag.h"
 
 namespace tools {
 namespace {
 
 using hosts::upstream_flags::Component;
 
-constexpr UpstreamProgram kPrograms[] = {{Component::kEtcd, "store"},
-                                         {Component::kApiServer, "apiserver"},
-                                         {Component::kControllerManager, "controllers"},
-                                         {Component::kScheduler, "scheduler"}};
+constexpr UpstreamProgram kPrograms[] = {
+    {Component::kEtcd, "store", subcommand::kAsEtcd},
+    {Component::kApiServer, "apiserver", subcommand::kAsKubeApiserver},
+    {Component::kControllerManager, "controllers"},
+    {Component::kScheduler, "scheduler"}};
 
 // Uses apiserver.crt and apiserver.key, and generates them if necessary.
 base::Status use_certificate_in(const std::string& directory, ApiConfig* api) {
@@ -48,15 +49,7 @@ base::Status use_certificate_in(const std::string& directory, ApiConfig* api) {
     return net::write_key_pair(pair, stem);
 }
 
-void add_kube_apiserver_flags(CLI::App& app, Config* c) {
-    app.get_option("--store")->required(false);
-    app.add_option("--cert-dir")->default_str("apiserver.local.config/certificates");
-    toggle(app, "only-jobs-end", c->hollow.only_jobs_end, "");
-    c->hollow.count = 0;
-    flag(app, "hollow-nodes", c->hollow.count, "")->check(CLI::Range(0, 1000))->take_last();
-}
-
-base::Status complete_kube_apiserver(const CLI::App& app, Config* c) {
+base::Status complete_kube_apiserver(Config* c) {
     ApiConfig& api = c->api;
     if (c->store_endpoints.empty()) return base::invalid_argument("--etcd-servers is required");
     // envtest appends a test's modes to its own default, so a mode may occur twice.
@@ -71,8 +64,9 @@ base::Status complete_kube_apiserver(const CLI::App& app, Config* c) {
     c->is_test_fixture = api.serving_certificate.empty();
     if (c->is_test_fixture) {
         api.workers = std::max(api.workers, 1U);
-        TRY_VOID(use_certificate_in(app["--cert-dir"]->as<std::string>(), &api));
+        TRY_VOID(use_certificate_in(api.certificate_dir, &api));
     }
+    c->hollow.count = c->hollow.embedded_count;
     c->embeds_nodes = c->hollow.count > 0;
     if (c->embeds_nodes) {
         c->hollow.start_delay_ms = 0;
@@ -138,11 +132,10 @@ std::optional<UpstreamProgram> UpstreamProgram::find(std::string_view argv0) {
 }
 
 base::Result<bool> UpstreamProgram::configure(std::span<const std::string> arguments, CLI::App& app,
-                                              Config* config) const {
+                                              CommandFlags& flags) const {
+    Config* const config = &flags.reader().config;
     const bool is_etcd = component == Component::kEtcd;
     const bool is_api = component == Component::kApiServer;
-    if (is_etcd) add_etcd_flags(app);
-    if (is_api) add_kube_apiserver_flags(app, config);
     TRY(auto words, is_api ? bundled_arguments() : std::vector<std::string>());
     api::g_reports_binary_version = std::ranges::any_of(
         arguments, [](const auto& word) { return word.starts_with("--emulated-version"); });
@@ -166,13 +159,13 @@ base::Result<bool> UpstreamProgram::configure(std::span<const std::string> argum
     } catch (const CLI::ParseError& error) {
         return base::invalid_argument(error.what());
     }
-    apply_diagnostics(app, *config, std::string(component_name(component)));
+    TRY_VOID(flags.read(component_name(component)));
     for (const std::string& note : translated.notes)
         LOG_INFO("main", "{}", note);
     for (const std::string& warning : translated.warnings)
         LOG_WARN("main", "{}", warning);
-    if (is_etcd) TRY_VOID(complete_etcd(app, config));
-    if (is_api) TRY_VOID(complete_kube_apiserver(app, config));
+    if (is_etcd) TRY_VOID(complete_etcd(config));
+    if (is_api) TRY_VOID(complete_kube_apiserver(config));
     if (component == Component::kScheduler) TRY_VOID(complete_kube_scheduler(config));
     if (!is_etcd && !is_api && config->kubeconfig.empty() && config->api_endpoint.empty())
         return base::invalid_argument("--kubeconfig is required");

@@ -7,21 +7,22 @@
 #include <string>
 #include <string_view>
 
-#include "tools/coxswain/config.h"
+#include "tools/coxswain/flags.h"
 
 namespace tools {
 
 struct UpstreamProgram {
     hosts::upstream_flags::Component component;
-    const char* command;  // of `coxswain`, which does its job
+    const char* command;     // of `coxswain`, which does its job
+    Commands own_flags = 0;  // which that command lacks
 
     // By argv[0], which is a path or a name.
     static std::optional<UpstreamProgram> find(std::string_view argv0);
 
-    // Parses its arguments into `config`, and sets up the log. `app` has the command's flags.
+    // Parses its arguments with `app`, and reads `flags`, which are those of `app`.
     // Returns false after --help or --version. InvalidArgument names the flag.
     base::Result<bool> configure(std::span<const std::string> arguments, CLI::App& app,
-                                 Config* config) const;
+                                 CommandFlags& flags) const;
 
     // A test that is killed must not leave its etcd and kube-apiserver behind, so these two get
     // SIGTERM when their parent exits, unless they were detached. Block the signal first.

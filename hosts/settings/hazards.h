@@ -5,14 +5,6 @@
 
 namespace tools {
 
-enum class SettingClass : std::uint8_t {
-    kFree,
-    kStaged,  // clients depend on its values: adding one is safe, and removing one is not
-    kFixed,   // the stored data depends on its first value
-};
-
-SettingClass class_of(std::string_view key);
-
 // For each harmful change between two specifications, what it does and the safe way.
 std::vector<std::string> setting_hazards(const Spec& from, const Spec& to, double database_bytes);
 

@@ -1,0 +1,163 @@
+// The settings that all components have.
+
+#include <fmt/format.h>
+
+#include "hosts/keys/api_names.h"
+#include "hosts/settings/table.h"
+
+namespace tools {
+
+namespace {
+
+using namespace binding;
+using namespace subcommand;
+
+Binding release(api::Release& field) {
+    const auto read = [&field](const Texts& texts) -> base::Status {
+        TRY(field, api::parse_release(texts[0]));
+        return {};
+    };
+    return {.field = &field, .read = read, .show = [&field] { return Texts{field.text()}; }};
+}
+
+void declare_identity(Config& c, SettingTable& table) {
+    std::vector<SettingDeclaration> settings{
+        {"name",
+         text(c.name),
+         "Name of this member or process. In leader elections, a random suffix makes it unique, "
+         "and separate controllers and schedulers default to the hostname.",
+         {.scope = Scope::kHost}},
+        {"insecure", toggle(c.insecure),
+         "Disable TLS and authentication. Only loopback addresses are allowed. Use it only for "
+         "benchmarks."},
+        {"emulated-version",
+         release(c.release),
+         fmt::format("Kubernetes version whose APIs and behavior to provide, from {} to {}.",
+                     api::kOldestRelease.text(), api::kNewestRelease.text()),
+         {.commands = ~(kStore | kAsEtcd), .scope = Scope::kCluster}},
+        {"feature-gates",
+         list(c.feature_gates),
+         "Feature gates to turn on or off, as NAME=true or NAME=false.",
+         {.commands = ~(kStore | kAsEtcd)}},
+        {"shutdown-delay-duration",
+         duration(c.shutdown_delay),
+         "How long to keep serving after SIGTERM while readiness checks fail, so that load "
+         "balancers can move clients away.",
+         {.commands = kWithStore | kWithApi}},
+        {"role-isolation",
+         one_of(c.role_isolation, {"auto", "process", "none"}),
+         "Where the controllers and the scheduler run. \"process\" uses supervised child "
+         "processes, so that a crash or hang does not affect the API server or the datastore. "
+         "\"none\" runs everything in one process. \"auto\" means \"process\" with --host-dir, "
+         "otherwise \"none\".",
+         {.commands = kServer}},
+    };
+    table.add("Process", kAll, std::move(settings));
+}
+
+base::Status check_vip_address(const std::string& text) {
+    if (text.empty() || !hosts::canonical_ip(text).empty()) return {};
+    return base::invalid_argument(fmt::format("expected an IP address, not {:?}", text));
+}
+
+void declare_hosts(Config& c, SettingTable& table) {
+    std::vector<SettingDeclaration> settings{
+        {"host-dir",
+         path(c.host_dir),
+         "Directory that coxctl init, join or separate created. The process uses the certificates "
+         "and keys in it, renews them, and follows the cluster's revocations.",
+         {.scope = Scope::kHost}},
+        {"certificate-lifetime",
+         duration(c.lifetimes.certificate, std::chrono::seconds(10)),
+         "Lifetime of the certificates in --host-dir. They are renewed halfway through it.",
+         {.scope = Scope::kCluster}},
+        {"authority-lifetime",
+         duration(c.lifetimes.authority),
+         "Lifetime of the cluster's CAs. They are rotated halfway through it.",
+         {.scope = Scope::kCluster}},
+        {"standby",
+         toggle(c.standby),
+         "Run as a standby: replicate the datastore as a learner and do not serve the Kubernetes "
+         "API. coxctl standby sets this flag.",
+         {.commands = kServer, .scope = Scope::kHost}},
+        {"pod-network",
+         one_of(c.store.pod_network, {"flannel", "external"}),
+         "Pod network of the workers that coxctl sets up. \"flannel\" is built in. With "
+         "\"external\", you install a CNI plugin. Set it in the cluster specification.",
+         {.commands = kServer, .harm = "cuts off the pods of coxctl's workers. Drain those first"}},
+        {"vip",
+         checked(text(c.store.vip, "ADDRESS"), check_vip_address),
+         "Virtual IP address of the API. If config.yaml sets it, coxctl start runs HAProxy and "
+         "keepalived for it on this node.",
+         {.commands = kWithStore,
+          .harm = "cuts off the clients that use it. To keep it, start from the output of coxctl "
+                  "config get"}},
+        {"vip-router-id",
+         number(c.store.vip_router_id, 0, 255),
+         "VRRP router ID of --vip, unique on the network segment. 0 means the address's last byte.",
+         {.commands = kWithStore}},
+        {"vip-patience",
+         duration(c.store.vip_patience, kLeastPatience),
+         "Time after which the HAProxy of --vip gives up on an API server that does not respond, "
+         "as for coxctl haproxy-config --patience.",
+         {.commands = kWithStore}},
+    };
+    table.add("Hosts that coxctl sets up", kWithStore | kWithApi, std::move(settings));
+}
+
+void declare_tls(Config& c, SettingTable& table) {
+    std::vector<SettingDeclaration> settings{
+        {"ca-file", path(c.tls.ca),
+         "Cluster CA. Every certificate it signs gets full peer and datastore access. For users, "
+         "use --client-ca-file."},
+        {"cert-file",
+         path(c.tls.certificate),
+         "Certificate (PEM) that this process presents as a server and, by default, as a client.",
+         {.content = Content::kCertificate}},
+        {"key-file", path(c.tls.key), "Private key (PEM) for --cert-file."},
+        {"client-cert-file", path(c.tls.client_certificate),
+         "Client certificate (PEM) that this process presents to peers, the datastore and the API. "
+         "Default: --cert-file."},
+        {"client-key-file", path(c.tls.client_key), "Private key (PEM) for --client-cert-file."},
+        {"cipher-suites", list(c.cipher_suites),
+         "Allowed TLS cipher suites, by IANA name, such as TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256. "
+         "Default: OpenSSL's list."},
+        {"tls-min-version", tls_version(c.tls_min_version), "Minimum TLS version."},
+    };
+    table.add("TLS", kAll, std::move(settings));
+}
+
+void declare_logs(Config& c, SettingTable& table) {
+    std::vector<SettingDeclaration> settings{
+        {"log-level",
+         one_of(c.log_level, {"debug", "info", "warn", "error", "off"}),
+         "Log level: debug, info, warn, error or off.",
+         {.commands = kAll}},
+        {"logging-format",
+         one_of(c.logging_format, {"text", "json"}),
+         "Log format: text or json.",
+         {.commands = kAll}},
+        {"allow-metric-labels", repeated(c.metric_label_rules),
+         "Allowed values of a metric's label, as METRIC,LABEL=VALUE,VALUE. Other values become "
+         "\"unexpected\". Repeat the flag for several labels."},
+        {"allow-metric-labels-manifest", path(c.metric_label_manifest),
+         "YAML file that maps METRIC,LABEL to VALUE,VALUE. --allow-metric-labels overrides it."},
+        {"disabled-metrics", list(c.disabled_metrics), "Names of metrics to leave out."},
+    };
+    table.add("Logs and metrics", kWithApi | kWithElection, std::move(settings));
+}
+
+}  // namespace
+
+Binding tls_version(std::string& field) {
+    return one_of(field, {"TLS1.2", "TLS1.3", "VersionTLS12", "VersionTLS13"});
+}
+
+void declare_process(Config& c, SettingTable& table) {
+    declare_identity(c, table);
+    declare_hosts(c, table);
+    declare_tls(c, table);
+    declare_logs(c, table);
+}
+
+}  // namespace tools
