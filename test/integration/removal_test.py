@@ -3,6 +3,7 @@
 
 import contextlib
 import json
+import math
 import shutil
 import socket
 import struct
@@ -16,16 +17,19 @@ REMOVED = "this member was removed from the cluster"
 
 
 class Network:
-    """Relays the peers' connections. It isolates the member `suspect` as soon as `trigger` passes to or from it."""
+    """Relays the peers' connections, until those of the member `suspect` have carried a text or a number of bytes."""
 
     def __init__(self):
+        self.healed = threading.Event()
         self.heal()
 
     def heal(self):
-        self.suspect, self.trigger, self.is_isolated = None, None, False
+        self.suspect, self.is_isolated = None, False
+        self.healed.set()
 
-    def isolate(self, member, at=b""):
-        self.trigger, self.suspect = at, int(member, 16)
+    def isolate(self, member, at=None, after_bytes=math.inf):
+        self.healed.clear()
+        self.trigger, self.budget, self.suspect = at, after_bytes, int(member, 16)
 
     def url_of(self, store):
         listener = socket.create_server(("127.0.0.1", free_port()))
@@ -50,9 +54,13 @@ class Network:
         with contextlib.suppress(OSError):
             while data := source.recv(1 << 16):
                 seen = seen[-100:] + data
-                if self.suspect in ends and (self.is_isolated or self.trigger in seen):
-                    self.is_isolated = True
-                    break
+                if self.suspect in ends:
+                    self.budget -= len(data)
+                    if self.is_isolated or self.budget < 0 or (self.trigger and self.trigger in seen):
+                        self.is_isolated = True
+                        # Closing now would reset the connection, and discard what the receiver has not read yet.
+                        self.healed.wait()
+                        break
                 target.sendall(data)
         with contextlib.suppress(OSError):
             target.shutdown(socket.SHUT_RDWR)
@@ -160,7 +168,7 @@ def a_new_member_is_not_removed_by_the_past_and_serves_no_stream():
     first.ready()
     for i in range(4):
         first.etcdctl("put", f"large{i}", stdin="x" * 900_000)
-    network.isolate(add(first, new.url), at=new.url.encode())
+    network.isolate(add(first, new.url), after_bytes=3_000_000)
     new.start("--join", endpoints([first]))
     eventually("it starts", lambda: socket_is_open(new))
     progress_request = b"\x1a\x00"
