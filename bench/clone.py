@@ -20,10 +20,12 @@ import tempfile
 import time
 from collections.abc import Iterator
 
-from cluster import SOURCE, absolute, positive
-from cluster_load import REPLICAS, Workload
-from cluster_planes import Access, Api, Coxswain, Failure, wait_until
-from cluster_report import spread
+from bench.cluster import SOURCE, absolute, positive
+from bench.cluster_load import REPLICAS, Workload
+from bench.cluster_planes import Access, Coxswain, wait_until
+from bench.cluster_report import spread
+from harness import Failure
+from harness.api import Api
 
 EMPTY_GOAL_S = 0.3
 GOAL_PODS, GOAL_S = 10_000, 1.0
@@ -32,7 +34,9 @@ PODS_PER_NODE = 100
 
 def list_pods(api: Api) -> bytes:
     """The table that kubectl get pods --all-namespaces prints."""
-    return api.call("GET", "/api/v1/pods?includeObject=None", accept="application/json;as=Table;g=meta.k8s.io;v=v1")
+    return api.until_done(
+        "GET", "/api/v1/pods?includeObject=None", accept="application/json;as=Table;g=meta.k8s.io;v=v1"
+    )
 
 
 def ready_pods(table: bytes) -> set[str]:
@@ -64,7 +68,7 @@ def clone_seconds(original: Coxswain, access: Access, pods: set[str]) -> float:
         began = time.monotonic()
         original.command("clone", "--to", str(clone.directory))
         (url,) = re.findall(r"https://[\d.:]+", (clone.directory / "admin.kubeconfig").read_text())
-        table = list_pods(Api(dataclasses.replace(access, url=url)))
+        table = list_pods(dataclasses.replace(access, url=url).client())
         seconds = time.monotonic() - began
         if url == access.url or ready_pods(table) != pods:
             raise Failure(f"the clone at {url} has {len(ready_pods(table)):,} of {len(pods):,} ready pods")
@@ -76,7 +80,7 @@ def populate(cluster: Coxswain, pods: int) -> Access:
     deployments = math.ceil(pods / REPLICAS)
     cluster.flags.append(f"--hollow-nodes={math.ceil(deployments * REPLICAS / PODS_PER_NODE)}")
     access = cluster.start()
-    api = Api(access)
+    api = access.client()
     workload = Workload(api, deployments * REPLICAS, deployments // 10, None)
     workload.create_namespaces()
     for number in range(deployments):
@@ -109,7 +113,7 @@ def main() -> None:
     for count in (0, options.pods):
         with temporary_cluster(options.bin) as original:
             access = populate(original, count)
-            pods = ready_pods(list_pods(Api(access)))
+            pods = ready_pods(list_pods(access.client()))
             seconds = [clone_seconds(original, access, pods) for _ in runs]
         what = f"a cluster with {len(pods):,} ready pods" if pods else "an empty cluster"
         print_row(f"Clone {what}", seconds, {0: EMPTY_GOAL_S, GOAL_PODS: GOAL_S}.get(count))

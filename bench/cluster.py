@@ -30,10 +30,11 @@ import sys
 import tempfile
 from collections.abc import Callable, Iterator
 
-import cluster_report as report
-from cluster_load import Json
-from cluster_planes import Coxswain, Failure, Upstream
-from cluster_run import Run
+from bench import cluster_report as report
+from bench.cluster_load import Json
+from bench.cluster_planes import Coxswain, Upstream
+from bench.cluster_run import Run
+from harness import Failure
 
 SOURCE = pathlib.Path(__file__).resolve().parents[1]
 NODES = {"small": 200, "upstream": 200, "large": 4900, "failover": 1000, "workers": 200}

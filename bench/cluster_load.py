@@ -12,7 +12,9 @@ import time
 from collections.abc import Iterable
 from typing import Any
 
-from cluster_planes import Access, Api, Failure, wait_until
+from bench.cluster_planes import Access, wait_until
+from harness import Failure
+from harness.api import Api
 
 Json = dict[str, Any]
 Histogram = collections.Counter[int]  # counts by microseconds
@@ -139,7 +141,7 @@ class Workload:
         """Returns once the controllers have set them up."""
         names = sorted({namespace_of(number) for number in range(self.deployments)})
         for name in names:
-            self.api.call("POST", "/api/v1/namespaces", {"metadata": {"name": name}})
+            self.api.until_done("POST", "/api/v1/namespaces", {"metadata": {"name": name}})
         needed = ("serviceaccounts/default", "configmaps/kube-root-ca.crt")
         paths = [f"/api/v1/namespaces/{name}/{what}" for name in names for what in needed]
         wait_until("the controllers run", lambda: all(self.api.send("GET", path)[0] == 200 for path in paths), 120)
@@ -148,13 +150,13 @@ class Workload:
         app, at = f"app-{number}", f"namespaces/{namespace_of(number)}"
         named: Json = {"metadata": {"name": app}}
         source: Json = {**named, "immutable": number % 10 != 0}
-        self.api.call("POST", f"/api/v1/{at}/configmaps", {**source, "data": {"app.yaml": "key: value\n" * 50}})
-        self.api.call("POST", f"/api/v1/{at}/secrets", {**source, "stringData": {"password": "x" * 32}})
+        self.api.until_done("POST", f"/api/v1/{at}/configmaps", {**source, "data": {"app.yaml": "key: value\n" * 50}})
+        self.api.until_done("POST", f"/api/v1/{at}/secrets", {**source, "stringData": {"password": "x" * 32}})
         if number * self.services % self.deployments < self.services:
             service = {"selector": {"app": app}, "ports": [{"port": 80, "targetPort": "main"}]}
-            self.api.call("POST", f"/api/v1/{at}/services", {**named, "spec": service})
+            self.api.until_done("POST", f"/api/v1/{at}/services", {**named, "spec": service})
         spec = {"replicas": REPLICAS, "selector": {"matchLabels": {"app": app}}, "template": self.template(number)}
-        self.api.call("POST", f"/apis/apps/v1/{at}/deployments", {**named, "spec": spec})
+        self.api.until_done("POST", f"/apis/apps/v1/{at}/deployments", {**named, "spec": spec})
 
     def roll_out(self, nodes: Nodes, limit_s: float) -> None:
         deadline = time.monotonic() + limit_s
@@ -178,8 +180,8 @@ class Workload:
     def pod_sizes(self) -> list[int]:
         """Bytes in protobuf of one pod of each of the first ten Deployments."""
         pods = f"/api/v1/namespaces/{namespace_of(0)}/pods?limit=1&labelSelector=app%3Dapp-"
-        names = [self.api.get(f"{pods}{n}")["items"][0]["metadata"]["name"] for n in range(min(10, self.deployments))]
-        return [len(self.api.call("GET", f"/api/v1/namespaces/{namespace_of(0)}/pods/{name}")) for name in names]
+        names = [self.api.read(f"{pods}{n}")["items"][0]["metadata"]["name"] for n in range(min(10, self.deployments))]
+        return [len(self.api.until_done("GET", f"/api/v1/namespaces/{namespace_of(0)}/pods/{name}")) for name in names]
 
     def churn(self, rate: float, seconds: float) -> Histogram:
         """Creates `rate` pods a second, which no Service selects, and deletes each a few seconds later. Returns the
@@ -191,12 +193,12 @@ class Workload:
             pod["metadata"]["name"] = f"churn-{wall:.0f}-{number}"
             pod["metadata"]["labels"]["app"] = "churn"
             pod["metadata"]["annotations"]["hollow/created-at"] = str(int((wall + due) * 1e6))
-            self.api.call("POST", f"/api/v1/namespaces/{namespace_of(number % self.deployments)}/pods", pod)
+            self.api.until_done("POST", f"/api/v1/namespaces/{namespace_of(number % self.deployments)}/pods", pod)
 
         def delete(number: int, _due: float) -> None:
             creations[number].result()
             at = f"/api/v1/namespaces/{namespace_of(number % self.deployments)}/pods"
-            self.api.call("DELETE", f"{at}/churn-{wall:.0f}-{number}")
+            self.api.until_done("DELETE", f"{at}/churn-{wall:.0f}-{number}")
 
         def timed(is_creation: bool, number: int, due: float) -> int:
             (create if is_creation else delete)(number, due)

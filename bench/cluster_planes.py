@@ -2,25 +2,19 @@
 
 import collections
 import dataclasses
-import http.client
 import json
 import os
 import pathlib
 import socket
-import ssl
 import subprocess
 import threading
 import time
-import urllib.parse
 from collections.abc import Callable, Iterator
-from typing import Any
 
-PROTOBUF = "application/vnd.kubernetes.protobuf"
+from harness import Failure
+from harness.api import Api, tls_context
+
 LIFTED_LIMITS = ["--kube-api-qps=2000", "--kube-api-burst=4000"]
-
-
-class Failure(Exception):
-    """The run cannot go on."""
 
 
 def run(*command: object) -> str:
@@ -47,6 +41,9 @@ class Access:
     client_ca_pair: str
     admin_pair: str
 
+    def client(self) -> Api:
+        return Api(self.url, tls_context(self.server_ca, self.admin_pair + ".crt", self.admin_pair + ".key"))
+
 
 def key_pair(path: pathlib.Path, subject: str, *flags: str, ca: str = "", is_rsa: bool = False) -> str:
     """Without `ca`, the certificate is a self-signed CA."""
@@ -69,47 +66,6 @@ def write_kubeconfig(access: Access, pair: str, path: pathlib.Path) -> pathlib.P
     }
     path.write_text(json.dumps(config))
     return path
-
-
-class Api:
-    """The administrator's client, with a connection for each thread."""
-
-    def __init__(self, access: Access) -> None:
-        self.context = ssl.create_default_context(cafile=access.server_ca)
-        self.context.load_cert_chain(access.admin_pair + ".crt", access.admin_pair + ".key")
-        self.address = urllib.parse.urlsplit(access.url).netloc
-        self.local = threading.local()
-
-    def send(self, method: str, path: str, body: object = None, accept: str = PROTOBUF) -> tuple[int, bytes]:
-        """The status is 0 if there was no response."""
-        if getattr(self.local, "connection", None) is None:
-            self.local.connection = http.client.HTTPSConnection(self.address, context=self.context, timeout=60)
-        content = "application/merge-patch+json" if method == "PATCH" else "application/json"
-        headers = {"content-type": content, "accept": accept}
-        try:
-            self.local.connection.request(method, path, json.dumps(body).encode() if body else None, headers)
-            response = self.local.connection.getresponse()
-            return response.status, response.read()
-        except (OSError, http.client.HTTPException) as error:
-            self.local.connection.close()
-            return 0, str(error).encode()
-
-    def call(self, method: str, path: str, body: object = None, accept: str = PROTOBUF) -> bytes:
-        """Retries while the server is unavailable. A write that turns out to be done already has succeeded."""
-        deadline = time.monotonic() + 60
-        while True:
-            status, response = self.send(method, path, body, accept)
-            if status // 100 == 2 or (method, status) in (("POST", 409), ("DELETE", 404)):
-                return response
-            if status not in (0, 429, 500, 503, 504) or time.monotonic() > deadline:
-                raise Failure(f"{method} {path}: status {status}: {response[:300]!r}")
-            time.sleep(0.1)
-
-    def get(self, path: str) -> Any:
-        return json.loads(self.call("GET", path, accept="application/json"))
-
-    def is_ready(self) -> bool:
-        return self.send("GET", "/readyz", accept="*/*")[0] == 200
 
 
 class Coxswain:
@@ -216,7 +172,7 @@ class Upstream:
         )
         self.start_member()
         access = Access(f"https://127.0.0.1:{api_port}", ca + ".crt", ca, admin)
-        api = Api(access)
+        api = access.client()
         wait_until("kube-apiserver is ready", api.is_ready, 120)
         for port in other_ports:
             self.spawn(self.kubernetes / "kube-apiserver", *self.server_flags, f"--secure-port={port}")

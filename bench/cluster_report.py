@@ -7,7 +7,7 @@ import statistics
 import subprocess
 from collections.abc import Callable, Iterator
 
-from cluster_load import Json
+from bench.cluster_load import Json
 
 COLUMNS = (
     "| phase | s | CPU s | cores | peak MB | pods | watches | requests | watch events | lease p99 ms | API p99 ms "

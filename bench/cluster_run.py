@@ -10,8 +10,9 @@ import urllib.parse
 import uuid
 from collections.abc import Callable
 
-from cluster_load import Json, Nodes, Workload, p99_ms
-from cluster_planes import Api, Coxswain, Failure, Meter, Upstream, Usage, run, wait_until
+from bench.cluster_load import Json, Nodes, Workload, p99_ms
+from bench.cluster_planes import Coxswain, Meter, Upstream, Usage, run, wait_until
+from harness import Failure
 
 SAMPLE_PERIOD_S = 1
 READERS = 8
@@ -32,7 +33,7 @@ class Run:
         """`result` has the run's sizes. Its phases and samples are added to it."""
         self.plane, self.directory, self.result, self.options = plane, directory, result, options
         self.access = plane.start()
-        self.api = Api(self.access)
+        self.api = self.access.client()
         # With the default of five minutes, no failover of this length could evict a pod.
         tolerance_s = 1 if result["scenario"] == "failover" else None
         self.workload = Workload(self.api, result["pods"], result["services"], tolerance_s)

@@ -7,15 +7,12 @@ import os
 import pathlib
 import re
 import statistics
-import sys
 import time
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "test/conformance"))
-from servers import CustomApi, api_of, ask_and_wait  # noqa: E402
-import upstream  # noqa: E402
-from harness import BUILD, Cluster, run  # noqa: E402
-from stores import Etcd  # noqa: E402
-from writes import DEFINITION, WIDGETS  # noqa: E402
+from bench.writes import DEFINITION, WIDGETS
+from harness import BUILD, Cluster, run, upstream
+from harness.api_servers import CustomApi, api_of, ask_and_wait
+from harness.stores import Etcd
 
 TEXT, NUMBER = {"type": "string"}, {"type": "integer", "minimum": 0}
 PORT = {"type": "object", "required": ["name"], "properties": {"name": TEXT, "port": NUMBER, "protocol": {**TEXT, "enum": ["TCP", "UDP"], "default": "TCP"}}}

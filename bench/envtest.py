@@ -11,8 +11,7 @@ import tempfile
 import threading
 import time
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "test/integration"))
-from harness import COXSWAIN, free_port  # noqa: E402
+from harness import COXSWAIN, free_port
 
 ANY = ssl.create_default_context()
 ANY.check_hostname = False

@@ -16,35 +16,31 @@ import subprocess
 import sys
 import threading
 import time
-import types
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from typing import Any
 
-sys.path[:0] = [str(pathlib.Path(__file__).resolve().parents[1] / "test" / name) for name in ("chaos", "integration")]
+from harness import COXSWAIN, SOURCE, Skip, eventually, namespaces, run
+from harness.api import FAILED, Api
+from harness.slowness import SlowDisk, slow_disks, slow_links
 
-import hosts
-from api import FAILED, Api
-from harness import COXSWAIN, SOURCE, Skip, eventually, run
-from slowness import SlowDisk, slow_disks, slow_links
-
-CERTIFICATE, KEY = hosts.DISKS / "tls.crt", hosts.DISKS / "tls.key"
+CERTIFICATE, KEY = namespaces.DISKS / "tls.crt", namespaces.DISKS / "tls.key"
 NUMBERS = 11, 12, 13
 GIVE_UP_SECONDS = 15
 
 
-class Member(hosts.Host):  # type: ignore[misc]
+class Member(namespaces.NamespaceHost):
     """A datastore member on its own host, with TLS and default settings."""
 
     def __init__(self, number: int, tls: ssl.SSLContext) -> None:
         super().__init__(f"m{number}", number, disk_mb=768)
-        self.fsyncs, self.tls, self.data = SlowDisk(), tls, self.disk / "data"
-        self.idle: list[Api] = []
+        self.fsyncs, self.data = SlowDisk(), self.disk / "data"
+        self.gateway = Api(f"{self.address}:2379", tls, GIVE_UP_SECONDS)
         self.etcd: pathlib.Path | None = None
 
     def launch(self) -> None:
         client, peer = f"https://{self.address}:2379", f"https://{self.address}:2380"
-        cluster = ",".join(f"m{n}=https://{hosts.NETWORK}.{n}:2380" for n in NUMBERS)
+        cluster = ",".join(f"m{n}=https://{namespaces.NETWORK}.{n}:2380" for n in NUMBERS)
         flags = f"--name {self.name} --data-dir {self.data} --initial-cluster {cluster}"
         flags += f" --cert-file {CERTIFICATE} --key-file {KEY}"
         if self.etcd:
@@ -54,11 +50,12 @@ class Member(hosts.Host):  # type: ignore[misc]
         else:
             flags = f"store {flags} --ca-file {CERTIFICATE}"
             flags += f" --listen-client {self.address}:2379 --listen-peer {self.address}:2380"
-        self.idle = []
-        self.fsyncs.launch(lambda: self.start(self.etcd or COXSWAIN, *flags.split(), stderr=subprocess.DEVNULL))
+        self.gateway = self.gateway.new_connection()
+        command = self.etcd or COXSWAIN, *flags.split()
+        self.fsyncs.launch(functools.partial(self.start, *command, stderr=subprocess.DEVNULL))
 
     def signal(self, name: str) -> bool:
-        return bool(self.send(name, self.etcd.name[:15] if self.etcd else "coxswain"))
+        return bool(self.pkill(name, self.etcd.name[:15] if self.etcd else "coxswain"))
 
     def kill(self) -> None:
         eventually(f"{self.name} has ended", lambda: not self.signal("KILL"))
@@ -68,14 +65,8 @@ class Member(hosts.Host):  # type: ignore[misc]
 
     def post(self, method: str, body: dict[str, Any]) -> Any:
         """Through the JSON gateway, from any thread. None if it fails."""
-        idle = self.idle
-        try:
-            api = idle.pop()
-        except IndexError:
-            api = Api(types.SimpleNamespace(context=self.tls), f"{self.address}:2379", GIVE_UP_SECONDS)
         with contextlib.suppress(*FAILED):
-            status, found = api.ask("POST", f"/v3/{method}", body)
-            idle.append(api)
+            status, found = self.gateway.request("POST", f"/v3/{method}", body)
             return found if status == 200 else None
         return None
 
@@ -103,7 +94,7 @@ class Trial(contextlib.ExitStack):
     def __init__(self, members: list[Member], etcd: pathlib.Path | None) -> None:
         super().__init__()
         self.members = members
-        self.callback(hosts.mend)
+        self.callback(namespaces.mend)
         for member in members:
             member.etcd = etcd
             member.launch()
@@ -146,8 +137,8 @@ class Trial(contextlib.ExitStack):
         return self.longest_wait(lambda: self.leader.signal(name), self.leader)
 
     def cut_off_leader(self) -> None:
-        hosts.cut([self.leader], self.members)
-        hosts.cut(self.members, [self.leader])
+        namespaces.cut([self.leader], self.members)
+        namespaces.cut(self.members, [self.leader])
 
     def put_large_values(self) -> None:
         for _ in range(3):
@@ -182,7 +173,7 @@ FAULTS: dict[str, Callable[[Trial], float]] = {
 
 
 def make_certificate() -> ssl.SSLContext:
-    names = ",".join(f"IP:{hosts.NETWORK}.{n}" for n in NUMBERS)
+    names = ",".join(f"IP:{namespaces.NETWORK}.{n}" for n in NUMBERS)
     request = "openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=root"
     run(*request.split(), "-keyout", KEY, "-out", CERTIFICATE, "-addext", f"subjectAltName={names}")
     tls = ssl.create_default_context(cafile=CERTIFICATE)
@@ -201,7 +192,7 @@ def main() -> None:
         flags.error(f"--only {options.only}: no fault matches")
     if not options.etcd.exists():
         flags.error(f"--etcd {options.etcd}: no such file")
-    hosts.isolate()
+    namespaces.isolate()
     tls = make_certificate()
     members = [Member(number, tls) for number in NUMBERS]
     version = run(options.etcd, "--version").split()[2]

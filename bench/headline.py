@@ -14,10 +14,10 @@ import signal
 import sys
 from collections.abc import Iterator
 
-import cluster
-import store
-from cluster_planes import Failure, run
-from cluster_report import spread
+from bench import cluster, store
+from bench.cluster_planes import run
+from bench.cluster_report import spread
+from harness import Failure
 
 # Each page, and how its table's header begins.
 PAGES = {

@@ -9,20 +9,22 @@ import subprocess
 import sys
 import time
 
-sys.path[:0] = [str(pathlib.Path(__file__).resolve().parents[1] / "test" / name) for name in ("chaos", "integration")]
-
-import hosts
-from api import Api, Credentials
-from harness import BUILD, Skip, equal, eventually
+from harness import BUILD, Skip, equal, eventually, namespaces
+from harness.api import Api, Credentials
 
 NODES = 3
 Counters = collections.Counter[tuple[str, str]]  # by quantity and by thread or link
 
 
-def start(binaries: pathlib.Path, members: list[hosts.Host], balancer: hosts.Host | None, nodes: hosts.Host) -> Api:
+def start(
+    binaries: pathlib.Path,
+    members: list[namespaces.NamespaceHost],
+    balancer: namespaces.NamespaceHost | None,
+    nodes: namespaces.NamespaceHost,
+) -> Api:
     """Sets up a cluster as the manual describes it, and returns a client."""
 
-    def coxctl(host: hosts.Host, *words: str) -> str:
+    def coxctl(host: namespaces.NamespaceHost, *words: str) -> str:
         return str(host.run(binaries / "coxctl", *words, env={"COXSWAIN_HOST_DIR": str(host.disk / "c")}, timeout=120))
 
     first = members[0]
@@ -38,27 +40,27 @@ def start(binaries: pathlib.Path, members: list[hosts.Host], balancer: hosts.Hos
         (first.disk / flag).write_text(text)
         command += [f"--{flag}", first.disk / flag]
     nodes.start(*command, stderr=subprocess.DEVNULL)
-    direct = Api(user, f"{first.address}:6443")
-    eventually("the nodes register", lambda: len(direct.ask("GET", "/api/v1/nodes")[1]["items"]) == NODES)
-    return Api(user)
+    direct = user.client(f"{first.address}:6443")
+    eventually("the nodes register", lambda: len(direct.request("GET", "/api/v1/nodes")[1]["items"]) == NODES)
+    return user.client()
 
 
-def read_counters(measured: list[hosts.Host]) -> Counters:
+def read_counters(measured: list[namespaces.NamespaceHost]) -> Counters:
     out: Counters = collections.Counter()
     for host in measured:
-        for task in pathlib.Path(f"/proc/{host.pid}/root/proc").glob("[0-9]*/task/*"):
+        for task in pathlib.Path(f"/proc/{host.init_pid}/root/proc").glob("[0-9]*/task/*"):
             name = "/".join((path / "comm").read_text().strip() for path in (task.parents[1], task))
             out["ns", name] += int((task / "schedstat").read_text().split()[0])
             out["wake-ups", name] += int(re.findall(r"\nvoluntary\S+\s+(\d+)", (task / "status").read_text())[0])
-        sent = re.findall(r"eth0:(.*)", pathlib.Path(f"/proc/{host.pid}/net/dev").read_text())[0].split()[8:]
+        sent = re.findall(r"eth0:(.*)", pathlib.Path(f"/proc/{host.init_pid}/net/dev").read_text())[0].split()[8:]
         out["bytes", host.name], out["packets", host.name] = int(sent[0]), int(sent[1])
     return out
 
 
 def measure(binaries: pathlib.Path, count: int, options: argparse.Namespace) -> None:
-    def new_host() -> hosts.Host:
-        number = 10 + len(hosts.Host.all)
-        return hosts.Host(f"h{number}", number, disk_mb=768)
+    def new_host() -> namespaces.NamespaceHost:
+        number = 10 + len(namespaces.NamespaceHost.all)
+        return namespaces.NamespaceHost(f"h{number}", number, disk_mb=768)
 
     members, nodes = [new_host() for _ in range(count)], new_host()
     balancer = new_host() if count > 1 else None
@@ -68,7 +70,7 @@ def measure(binaries: pathlib.Path, count: int, options: argparse.Namespace) -> 
     before = read_counters(measured)
     time.sleep(options.seconds)
     used = read_counters(measured) - before
-    equal(api.ask("GET", "/readyz")[0], 200, "the cluster still serves")
+    equal(api.request("GET", "/readyz")[0], 200, "the cluster still serves")
     for host in *measured, nodes:
         host.power_off()
 
@@ -92,7 +94,7 @@ def main() -> None:
     flags.add_argument("--seconds", type=float, default=60, help="the duration of each measurement")
     flags.add_argument("--threads", action="store_true", help="also print a row for each thread name")
     options = flags.parse_args()
-    hosts.isolate()
+    namespaces.isolate()
     print("| Binaries | At rest | CPU (% of a core) | Wake-ups/s | Sent (GB/day) | Packets/s |\n" + "|---" * 6 + "|")
     for count in 1, 3:
         for binaries in options.binaries:

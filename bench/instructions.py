@@ -17,11 +17,10 @@ import subprocess
 import sys
 from typing import Any
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "test/conformance"))
-from custom import SPEC, widget
+from bench.custom import SPEC, widget
+from bench.writes import DEFINITION, WIDGETS
 from harness import COXSWAIN, Cluster, eventually, run
-from servers import Api, api_of
-from writes import DEFINITION, WIDGETS
+from harness.api_servers import ComparedApi, api_of
 
 RECORDED = pathlib.Path(__file__).with_suffix(".json")
 MARKED_RISE = 0.03
@@ -45,7 +44,7 @@ class Request:
     content_type: str = "application/json"
     accept: str = "application/vnd.kubernetes.protobuf,application/json"
 
-    def send(self, api: Api, number: int) -> None:
+    def send(self, api: ComparedApi, number: int) -> None:
         headers = {
             "Content-Type": self.content_type,
             "Accept": self.accept,
@@ -120,7 +119,7 @@ def all_requests() -> dict[str, Request]:
     }
 
 
-def prepare(api: Api) -> None:
+def prepare(api: ComparedApi) -> None:
     definition: dict[str, Any] = copy.deepcopy(DEFINITION)
     version = definition["spec"]["versions"][0]
     part = {"type": "object", "properties": SPEC}
@@ -130,7 +129,7 @@ def prepare(api: Api) -> None:
     api.expect(201, "POST", "/api/v1/nodes", {"metadata": {"name": "node"}})
 
 
-def count_each(api: Api, request: Request, count: int, directory: pathlib.Path) -> list[int]:
+def count_each(api: ComparedApi, request: Request, count: int, directory: pathlib.Path) -> list[int]:
     """Sends it `count` times. callgrind writes a profile to `directory` as each request arrives."""
     first = len(list(directory.glob("profile.*"))) + 2
     for number in range(count):
@@ -149,7 +148,7 @@ def row(name: str, thousands: int, recorded: int | None) -> str:
     return f"| {name} | {thousands:,} | {recorded:,} | {change:+.1%}{' RISE' if change >= MARKED_RISE else ''} |"
 
 
-def measure(api: Api, pid: int, directory: pathlib.Path, count: int) -> dict[str, int]:
+def measure(api: ComparedApi, pid: int, directory: pathlib.Path, count: int) -> dict[str, int]:
     """Prints the table, and returns the thousands of instructions of each kind of request."""
     requests, recorded, counts = all_requests(), json.loads(RECORDED.read_text()), {}
     # The first use of a type builds its tables.

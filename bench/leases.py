@@ -12,11 +12,8 @@ import time
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 
-from faults import CERTIFICATE, KEY, NUMBERS, Member, Trial, make_certificate
-
-# isort: split
-import hosts
-from harness import SOURCE, Skip, eventually, run
+from bench.faults import CERTIFICATE, KEY, NUMBERS, Member, Trial, make_certificate
+from harness import SOURCE, Skip, eventually, namespaces, run
 
 FIRST_ID = 1 << 14  # IDs from here to 2**21 are varints of three bytes
 LONG_TTL_SECONDS, LOCK_TTL_SECONDS = 3600, 4
@@ -97,7 +94,7 @@ def main() -> None:
         flags.error(f"--leases {options.leases}: expected 1 to 1000000")
     if not options.etcd.exists():
         flags.error(f"--etcd {options.etcd}: no such file")
-    hosts.isolate()
+    namespaces.isolate()
     tls = make_certificate()
     members = [Member(number, tls) for number in NUMBERS]
     columns = []

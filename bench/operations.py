@@ -19,9 +19,12 @@ import sys
 import tempfile
 from typing import NamedTuple
 
-import cluster
 import yaml  # type: ignore[import]
-from cluster_planes import Api, Coxswain, Failure, Upstream, key_pair, run
+
+from bench import cluster
+from bench.cluster_planes import Coxswain, Upstream, key_pair, run
+from harness import Failure
+from harness.api import Api
 
 GATEWAY_API = "sigs.k8s.io/gateway-api@v1.4.0"
 SERVER_NAME = "bench.test"
@@ -67,15 +70,15 @@ def production_settings(directory: pathlib.Path) -> dict[str, str]:
 
 def operator_token(api: Api) -> str:
     accounts, metadata = "/api/v1/namespaces/default/serviceaccounts", {"name": "operator"}
-    api.call("POST", "/api/v1/namespaces", {"metadata": {"name": "default"}})
-    api.call("POST", accounts, {"metadata": metadata})
+    api.until_done("POST", "/api/v1/namespaces", {"metadata": {"name": "default"}})
+    api.until_done("POST", accounts, {"metadata": metadata})
     binding = {
         "metadata": metadata,
         "roleRef": {"kind": "ClusterRole", "name": "cluster-admin"},
         "subjects": [{"kind": "ServiceAccount", "namespace": "default", **metadata}],
     }
-    api.call("POST", "/apis/rbac.authorization.k8s.io/v1/clusterrolebindings", binding)
-    response = api.call("POST", accounts + "/operator/token", {"spec": {}}, "application/json")
+    api.until_done("POST", "/apis/rbac.authorization.k8s.io/v1/clusterrolebindings", binding)
+    response = api.until_done("POST", accounts + "/operator/token", {"spec": {}}, "application/json")
     return str(json.loads(response)["status"]["token"])
 
 
@@ -98,7 +101,7 @@ def measure(is_upstream: bool, directory: pathlib.Path, options: argparse.Namesp
             command += [f"-ca={directory}/rsa.crt", f"-server-name={SERVER_NAME}"]
         else:
             command += [f"-ca={access.server_ca}", f"-client={access.admin_pair}"]
-        token = {"TOKEN": operator_token(Api(access))} if is_production else {}
+        token = {"TOKEN": operator_token(access.client())} if is_production else {}
         done = subprocess.run(command, input=crd, stdout=subprocess.PIPE, text=True, env=token)
     if done.returncode != 0:
         raise Failure(f"the load failed on {'upstream' if is_upstream else 'Coxswain'}, after:\n{done.stdout}")

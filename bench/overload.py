@@ -29,11 +29,12 @@ import signal
 import sys
 import tempfile
 
-from cluster import SOURCE, absolute, names_from, positive
-from cluster_load import Json
-from cluster_planes import Coxswain, Failure, Upstream, run
-from overload_floods import SCENARIOS
-from overload_run import NODE_GRACE_S, FlowControlledUpstream, Setup, Testbed
+from bench.cluster import SOURCE, absolute, names_from, positive
+from bench.cluster_load import Json
+from bench.cluster_planes import Coxswain, Upstream, run
+from bench.overload_floods import SCENARIOS
+from bench.overload_run import NODE_GRACE_S, FlowControlledUpstream, Setup, Testbed
+from harness import Failure
 
 NODES = {"coxswain": 1000, "upstream": 200}
 BASELINE_S = 5

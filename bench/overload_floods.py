@@ -9,8 +9,10 @@ import subprocess
 import threading
 import urllib.parse
 
-from cluster_load import Json
-from cluster_planes import PROTOBUF, Access, Api, Failure
+from bench.cluster_load import Json
+from bench.cluster_planes import Access
+from harness import Failure
+from harness.api import PROTOBUF, Api
 
 TENANT = "tenant"
 BLOBS = 20
@@ -131,7 +133,7 @@ SCENARIOS = {
 
 def bind(api: Api, name: str, role: str, subjects: list[Json]) -> None:
     binding = {"metadata": {"name": name}, "roleRef": {"kind": "ClusterRole", "name": role}, "subjects": subjects}
-    api.call("POST", "/apis/rbac.authorization.k8s.io/v1/clusterrolebindings", binding)
+    api.until_done("POST", "/apis/rbac.authorization.k8s.io/v1/clusterrolebindings", binding)
 
 
 def create_culprits(api: Api) -> dict[Account, str]:
@@ -139,20 +141,20 @@ def create_culprits(api: Api) -> dict[Account, str]:
     accounts = [AGENT, EXPORTER, OPERATOR, UPLOADER]
     tokens = {}
     for namespace, name in accounts:
-        api.call("POST", "/api/v1/namespaces", {"metadata": {"name": namespace}})
+        api.until_done("POST", "/api/v1/namespaces", {"metadata": {"name": namespace}})
         path = f"/api/v1/namespaces/{namespace}/serviceaccounts"
-        api.call("POST", path, {"metadata": {"name": name}})
+        api.until_done("POST", path, {"metadata": {"name": name}})
         request = {"spec": {"expirationSeconds": 86400}}
-        response = api.call("POST", f"{path}/{name}/token", request, accept="application/json")
+        response = api.until_done("POST", f"{path}/{name}/token", request, accept="application/json")
         tokens[namespace, name] = json.loads(response)["status"]["token"]
     resources, verbs = ["pods", "events", "services", "configmaps"], ["list", "watch", "create", "patch"]
     role = {"metadata": {"name": "culprit"}, "rules": [{"apiGroups": [""], "resources": resources, "verbs": verbs}]}
-    api.call("POST", "/apis/rbac.authorization.k8s.io/v1/clusterroles", role)
+    api.until_done("POST", "/apis/rbac.authorization.k8s.io/v1/clusterroles", role)
     bind(api, "culprits", "culprit", [{"kind": "ServiceAccount", "namespace": ns, "name": n} for ns, n in accounts])
     service = {"metadata": {"name": "operated"}, "spec": {"ports": [{"port": 80}]}}
-    api.call("POST", f"/api/v1/namespaces/{TENANT}/services", service)
+    api.until_done("POST", f"/api/v1/namespaces/{TENANT}/services", service)
     for number in range(BLOBS):
-        api.call("POST", f"/api/v1/namespaces/{TENANT}/configmaps", {"metadata": {"name": f"blob-{number:08}"}})
+        api.until_done("POST", f"/api/v1/namespaces/{TENANT}/configmaps", {"metadata": {"name": f"blob-{number:08}"}})
     return tokens
 
 

@@ -14,8 +14,8 @@ import threading
 import time
 from collections.abc import Callable, Iterator
 
-from cluster_load import Json
-from cluster_planes import Api
+from bench.cluster_load import Json
+from harness.api import Api
 
 DAEMON_SETS = "/apis/apps/v1/namespaces/kube-system/daemonsets"
 DEPLOYMENTS = "/apis/apps/v1/namespaces/team-0/deployments"
@@ -106,7 +106,7 @@ class Deletions:
             template = pod_template(name := next(self.names))
             template["spec"]["nodeSelector"] = {"example.com/pool": "empty"}
             spec = {"selector": {"matchLabels": {"app": name}}, "template": template}
-            self.api.call("POST", DAEMON_SETS, {"metadata": {"name": name}, "spec": spec})
+            self.api.until_done("POST", DAEMON_SETS, {"metadata": {"name": name}, "spec": spec})
             self.stock.append(name)
 
     def start_one(self) -> None:
@@ -134,7 +134,7 @@ class Canary:
         self.administrator = administrator
         spec: Json = {"replicas": CANARY_REPLICAS, "selector": {"matchLabels": {"app": "canary"}}}
         deployment: Json = {"metadata": {"name": "canary"}, "spec": {**spec, "template": pod_template("canary")}}
-        api.call("POST", DEPLOYMENTS, deployment)
+        api.until_done("POST", DEPLOYMENTS, deployment)
 
     def is_rolled_out(self) -> bool:
         deployment = json.loads(self.administrator.send("GET", f"{DEPLOYMENTS}/canary") or "{}")

@@ -13,10 +13,21 @@ import subprocess
 import threading
 import time
 
-from cluster_load import Json, Nodes, Workload, namespace_of
-from cluster_planes import Access, Api, Coxswain, Failure, Upstream, key_pair, wait_until, write_kubeconfig
-from overload_floods import Flood, Scenario, bind, create_culprits
-from overload_probes import PROBE_PERIOD_S, Administrator, Canary, Deletions, MemoryGuard, Sample, p99_ms, repeating
+from bench.cluster_load import Json, Nodes, Workload, namespace_of
+from bench.cluster_planes import Access, Coxswain, Upstream, key_pair, wait_until, write_kubeconfig
+from bench.overload_floods import Flood, Scenario, bind, create_culprits
+from bench.overload_probes import (
+    PROBE_PERIOD_S,
+    Administrator,
+    Canary,
+    Deletions,
+    MemoryGuard,
+    Sample,
+    p99_ms,
+    repeating,
+)
+from harness import Failure
+from harness.api import PATCHES, PROTOBUF
 
 # Half the default, so that a flood of less than a minute can make nodes NotReady.
 NODE_GRACE_S = 25
@@ -64,7 +75,7 @@ class Testbed:
         self.access = plane.start()
         self.guard = MemoryGuard(plane.server_pid, setup.cap_bytes)
         stack.enter_context(repeating(0.05, self.guard.check))
-        self.api = Api(self.access)
+        self.api = self.access.client()
         pods = setup.nodes * setup.pods_per_node
         self.workload = Workload(self.api, pods, max(1, pods // 300), None)
         self.workload.create_namespaces()
@@ -81,11 +92,11 @@ class Testbed:
         bind(self.api, group, "cluster-admin", [{"kind": "Group", "name": group}])
         pair = key_pair(directory / "operator", f"/O={group}/CN=kubernetes-admin", ca=self.access.client_ca_pair)
         self.kubeconfig = write_kubeconfig(self.access, pair, directory / "operator.kubeconfig")
-        self.administrator = Administrator(Api(dataclasses.replace(self.access, admin_pair=pair)))
+        self.administrator = Administrator(dataclasses.replace(self.access, admin_pair=pair).client())
         self.deletions = Deletions(self.api, self.administrator)
         self.canary = Canary(self.api, self.administrator)
         self.pods_path = f"/api/v1/namespaces/{namespace_of(0)}/pods"
-        some_pods = self.api.get(self.pods_path + "?labelSelector=tier%3Dweb&limit=100")["items"]
+        some_pods = self.api.read(self.pods_path + "?labelSelector=tier%3Dweb&limit=100")["items"]
         self.churned = itertools.cycle([pod["metadata"]["name"] for pod in some_pods])
         self.normal_ms = float(NORMAL_MS)
 
@@ -118,7 +129,7 @@ class Testbed:
         }
 
     def budget_bytes(self) -> float | None:
-        metrics = self.api.call("GET", "/metrics", accept="text/plain")
+        metrics = self.api.until_done("GET", "/metrics", accept="text/plain")
         found = re.search(rb"^coxswain_memory_limit_bytes (\S+)", metrics, re.MULTILINE)
         return float(found[1]) if found else None
 
@@ -157,7 +168,8 @@ class Testbed:
 
     def churn(self) -> None:
         touch = {"metadata": {"annotations": {"example.com/touched": str(time.time())}}}
-        self.api.send("PATCH", f"{self.pods_path}/{next(self.churned)}", touch)
+        headers = {"Content-Type": PATCHES["merge"], "Accept": PROTOBUF}
+        self.api.send("PATCH", f"{self.pods_path}/{next(self.churned)}", headers, json.dumps(touch))
 
     def first_row(self) -> str | None:
         """None if `coxctl top` fails."""

@@ -1,46 +1,21 @@
 #!/usr/bin/env python3
 """How long deployments take until all of their pods are ready, on hollow nodes and one master.
 
-    bench/pods.py [--nodes 1000] [--pods 1000,10000,30000] [--build build] [-o json]
+    tools/dev bench pods [--nodes 1000] [--pods 1000,10000,30000] [--build build] [-o json]
 
 Prints a table: seconds, pods a second, and seconds of CPU of the master's threads. Everything runs on this machine.
 """
 import argparse
 import collections
-import http.client
 import json
 import pathlib
-import ssl
 import subprocess
 import tempfile
 import time
-import urllib.parse
+
+from harness.api import Api
 
 SOURCE = pathlib.Path(__file__).resolve().parents[1]
-
-
-class Api:
-    """The API server as an administrator sees it, over one connection."""
-
-    def __init__(self, status):
-        self.context = ssl.create_default_context(cafile=status["ca"])
-        self.context.load_cert_chain(status["cert"], status["key"])
-        self.address = urllib.parse.urlsplit(status["members"][0]["api"])
-        self.connection = None
-
-    TYPES = {"PATCH": "application/merge-patch+json", "APPLY": "application/apply-patch+yaml"}
-
-    def __call__(self, method, path, body=None):
-        """APPLY: server-side apply."""
-        if self.connection is None:
-            self.connection = http.client.HTTPSConnection(self.address.hostname, self.address.port, context=self.context, timeout=120)
-        headers = {"content-type": self.TYPES.get(method, "application/json")}
-        self.connection.request("PATCH" if method == "APPLY" else method, path, json.dumps(body) if body else None, headers)
-        answer = self.connection.getresponse()
-        text = answer.read()
-        if answer.status >= 300:
-            raise RuntimeError(f"{method} {path}: {answer.status} {text[:300]}")
-        return json.loads(text)
 
 
 def cpu_of(pid):
@@ -76,16 +51,16 @@ def measure(api, pid, pods, limit):
     at = "/apis/apps/v1/namespaces/default/deployments"
     before = cpu_of(pid)
     began = time.monotonic()
-    api("POST", at, deployment("d", pods))
-    ready = lambda: api("GET", at + "/d").get("status", {}).get("readyReplicas", 0)
+    api.call("POST", at, deployment("d", pods))
+    ready = lambda: api.call("GET", at + "/d").get("status", {}).get("readyReplicas", 0)
     wait("all pods are ready", lambda: ready() == pods, limit)
     seconds = time.monotonic() - began
     cpu = cpu_of(pid)
     cpu.subtract(before)
-    api("DELETE", at + "/d")
+    api.call("DELETE", at + "/d")
     began = time.monotonic()
     # A list of one says how many more there are.
-    wait("all pods are gone", lambda: not api("GET", "/api/v1/namespaces/default/pods?limit=1")["items"], limit)
+    wait("all pods are gone", lambda: not api.call("GET", "/api/v1/namespaces/default/pods?limit=1")["items"], limit)
     return {"pods": pods, "seconds": seconds, "deleted in": time.monotonic() - began, "cpu": dict(cpu)}
 
 
@@ -104,8 +79,8 @@ def main():
         subprocess.run([coxctl, "cluster", "up", "--dir", cluster, "--members", "1", "--hollow-nodes", str(args.nodes)], check=True, capture_output=True)
         try:
             status = json.loads(subprocess.run([coxctl, "cluster", "status", "--dir", cluster, "-o", "json"], check=True, capture_output=True).stdout)
-            api = Api(status)
-            wait("all nodes are there", lambda: len(api("GET", "/api/v1/nodes")["items"]) == args.nodes, 300)
+            api = Api.of_cluster(status, timeout=120)
+            wait("all nodes are there", lambda: len(api.call("GET", "/api/v1/nodes")["items"]) == args.nodes, 300)
             time.sleep(2)
             for pods in map(int, args.pods.split(",")):
                 rows.append(measure(api, status["members"][0]["pid"], pods, args.limit))

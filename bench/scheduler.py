@@ -16,14 +16,13 @@ import pathlib
 import subprocess
 import sys
 import tempfile
-import threading
 import time
 from collections.abc import Iterable, Iterator
 from typing import Any
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "test/integration"))
-from harness import COXSWAIN, SOURCE, free_port  # noqa: E402
-from pods import Api, cpu_of, wait  # noqa: E402
+from bench.pods import cpu_of, wait
+from harness import COXSWAIN, SOURCE, free_port
+from harness.api import Api, Refused, tls_context
 
 Json = dict[str, Any]
 HOSTNAME, ZONE = "kubernetes.io/hostname", "topology.kubernetes.io/zone"
@@ -127,7 +126,7 @@ class Bench:
         self.tls = ["--ca-file", self.cert, "--cert-file", self.cert, "--key-file", self.key]
         store, peer, api = (f"127.0.0.1:{free_port()}" for _ in range(3))
         self.url = f"https://{api}"
-        self.local = threading.local()
+        self.api = Api(self.url, tls_context(self.cert, self.cert, self.key), timeout=120)
         stack.enter_context(
             process(
                 root / "store.log",
@@ -161,23 +160,14 @@ class Bench:
         self.pool = stack.enter_context(concurrent.futures.ThreadPoolExecutor(16))
         wait("the API server is ready", self.is_ready, 60)
 
-    def api(self, method: str, path: str, body: Json | None = None) -> Json:
-        """Sends a request over the calling thread's connection."""
-        if not hasattr(self.local, "api") or time.monotonic() - self.local.used > 20:  # idle connections get closed
-            self.local.api = Api({"ca": self.cert, "cert": self.cert, "key": self.key, "members": [{"api": self.url}]})
-        self.local.used = time.monotonic()
-        response: Json = self.local.api(method, path, body)
-        return response
-
     def is_ready(self) -> bool:
         try:
-            return bool(self.api("GET", "/api/v1/namespaces/kube-system"))
-        except (OSError, RuntimeError):
-            del self.local.api
+            return bool(self.api.call("GET", "/api/v1/namespaces/kube-system"))
+        except Refused:
             return False
 
     def create(self, path: str, objects: Iterable[Json]) -> None:
-        for _ in self.pool.map(lambda body: bool(self.api("POST", path, body)), objects):
+        for _ in self.pool.map(lambda body: bool(self.api.call("POST", path, body)), objects):
             pass
 
     def create_cluster(self) -> None:
@@ -210,10 +200,10 @@ class Bench:
         )
 
     def clear(self, namespace: str, resource: str) -> None:
-        self.api("DELETE", f"/api/v1/namespaces/{namespace}/{resource}")
+        self.api.call("DELETE", f"/api/v1/namespaces/{namespace}/{resource}")
 
     def items(self, namespace: str, resource: str, query: str = "") -> list[Json]:
-        return list(self.api("GET", f"/api/v1/namespaces/{namespace}/{resource}?{query}")["items"])
+        return list(self.api.call("GET", f"/api/v1/namespaces/{namespace}/{resource}?{query}")["items"])
 
     def schedule(self, template: Json, count: int) -> None:
         self.create_pods(MEASURED, template, range(count))

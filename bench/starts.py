@@ -12,8 +12,8 @@ import sys
 import tempfile
 import time
 
-from cluster import SOURCE, absolute, positive
-from cluster_report import spread
+from bench.cluster import SOURCE, absolute, positive
+from bench.cluster_report import spread
 
 PROBE = """
 cd "$COXCTL_CLUSTER_DIR/pki" && curl --silent --show-error --fail --fail-early --noproxy '*' \

@@ -11,7 +11,7 @@ import subprocess
 import sys
 import tempfile
 
-import store
+from bench import store
 
 BENCH = pathlib.Path(__file__).resolve().parent
 

@@ -4,15 +4,11 @@
 import collections
 import pathlib
 import re
-import sys
 import time
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "test/conformance/nodes"))
-from node_host import BUSYBOX, NodeHost
-
-# isort: split
+from conformance.nodes.node_host import BUSYBOX, NodeHost
 from harness import eventually
-from hosts import isolate
+from harness.namespaces import isolate
 
 REST_S = 60
 
@@ -29,7 +25,7 @@ host.kubectl("delete", "pod/client")
 time.sleep(REST_S)
 
 memory: dict[str, collections.Counter[str]] = collections.defaultdict(collections.Counter)
-for process in pathlib.Path(f"/proc/{host.pid}/root/proc").glob("[0-9]*"):
+for process in pathlib.Path(f"/proc/{host.init_pid}/root/proc").glob("[0-9]*"):
     if (process / "exe").exists() and (name := (process / "exe").readlink().name) not in ("dash", "sleep"):
         sizes = {
             key: int(size) for key, size in re.findall(r"(\w+): +(\d+) kB", (process / "smaps_rollup").read_text())

@@ -4,14 +4,13 @@ cluster with all kinds, and what it writes in a minute."""
 import argparse
 import collections
 import json
-import pathlib
 import subprocess
 import sys
 import time
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "test/integration"))
-from harness import COXCTL, Cluster  # noqa: E402
-from pods import Api, cpu_of, deployment, wait  # noqa: E402
+from bench.pods import cpu_of, deployment, wait
+from harness import COXCTL, Cluster
+from harness.api import Api
 
 # The API version, and the field of the status that counts up to the pods that are wanted.
 KINDS = {"Deployment": ("apps/v1", "readyReplicas"), "ReplicaSet": ("apps/v1", "readyReplicas"), "ReplicationController": ("v1", "readyReplicas"),
@@ -39,8 +38,8 @@ def workload(kind, number, pods, nodes, schedule):
 class Master(Cluster):
     def __init__(self, nodes):
         super().__init__("--members", "1", "--hollow-nodes", nodes)
-        self.nodes, self.api, self.pid = nodes, Api(self.status()), self.status()["members"][0]["pid"]
-        wait("all nodes are there", lambda: len(self.api("GET", "/api/v1/nodes")["items"]) == nodes, 60)
+        self.nodes, self.api, self.pid = nodes, Api.of_cluster(self.status(), timeout=120), self.status()["members"][0]["pid"]
+        wait("all nodes are there", lambda: len(self.api.call("GET", "/api/v1/nodes")["items"]) == nodes, 60)
 
     def apply(self, kind, count, pods):
         """When their time begins: now, or for cron jobs at the minute that all of them wait for."""
@@ -54,7 +53,7 @@ class Master(Cluster):
         path = f"/api{'s' * ('/' in version)}/{version}/namespaces/default/{kind.lower()}s/{kind.lower()}"
 
         def is_ready(number):
-            value = self.api("GET", f"{path}-{number}")["status"].get(field)
+            value = self.api.call("GET", f"{path}-{number}")["status"].get(field)
             if kind == "Job" and (value or 0) > pods:
                 sys.exit(f"{value} pods of {pods} have succeeded")
             return value if kind == "CronJob" else value == pods

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """What writes to the Kubernetes API cost, beside another build of it: two masters each, the same requests in turns.
 
-    bench/writes.py [--beside DIR] [--requests 300] [--rounds 5] [-o json]
+    tools/dev bench writes [--beside DIR] [--requests 300] [--rounds 5] [-o json]
 
 DIR is a build directory, such as that of an earlier commit. Prints, for each kind of write, the median over the rounds of the
 master's CPU and of the time a request takes, in microseconds. Everything runs on this machine.
@@ -14,7 +14,8 @@ import subprocess
 import tempfile
 import time
 
-from pods import Api, cpu_of, deployment
+from bench.pods import cpu_of, deployment
+from harness.api import PATCHES, Api
 
 SOURCE = pathlib.Path(__file__).resolve().parents[1]
 TURN = 50
@@ -37,8 +38,8 @@ class Master:
         self.run("up", "--members", "1")
         status = json.loads(self.run("status", "-o", "json"))
         self.pid = status["members"][0]["pid"]
-        self.api = Api(status)
-        self.api("POST", "/apis/apiextensions.k8s.io/v1/customresourcedefinitions", DEFINITION)
+        self.api = Api.of_cluster(status, timeout=120)
+        self.api.call("POST", "/apis/apiextensions.k8s.io/v1/customresourcedefinitions", DEFINITION)
         time.sleep(2)
 
     def cpu(self):
@@ -71,7 +72,7 @@ def widget(name):
 WRITES = {
     "create a config map": lambda n: ("POST", CONFIG_MAPS, config_map(n)),
     "patch it": lambda n: ("PATCH", f"{CONFIG_MAPS}/{n}", {"data": {"a": "2"}}),
-    "apply to it": lambda n: ("APPLY", f"{CONFIG_MAPS}/{n}?fieldManager=bench&force=true", config_map(n, "3")),
+    "apply to it": lambda n: ("PATCH", f"{CONFIG_MAPS}/{n}?fieldManager=bench&force=true", config_map(n, "3"), PATCHES["apply"]),
     "replace it": lambda n: ("PUT", f"{CONFIG_MAPS}/{n}", config_map(n, "4")),
     "delete it": lambda n: ("DELETE", f"{CONFIG_MAPS}/{n}", None),
     "create a pod": lambda n: ("POST", PODS, pod(n)),
@@ -80,7 +81,7 @@ WRITES = {
     "create a deployment without pods": lambda n: ("POST", DEPLOYMENTS, deployment(n, 0)),
     "create a custom object": lambda n: ("POST", WIDGETS, widget(n)),
     "patch that": lambda n: ("PATCH", f"{WIDGETS}/{n}", {"spec": {"size": 2}}),
-    "apply to that": lambda n: ("APPLY", f"{WIDGETS}/{n}?fieldManager=bench&force=true", widget(n)),
+    "apply to that": lambda n: ("PATCH", f"{WIDGETS}/{n}?fieldManager=bench&force=true", widget(n), PATCHES["apply"]),
 }
 
 
@@ -91,7 +92,7 @@ def measure(masters, write, count, round_):
         for i, master in enumerate(masters):
             began = time.monotonic()
             for n in range(first, min(first + TURN, count)):
-                master.api(*write(f"n{round_}-{n}"))
+                master.api.call(*write(f"n{round_}-{n}"))
             seconds[i] += time.monotonic() - began
             master.settle()
     return [((master.cpu() - cpu) * 1e6 / count, took * 1e6 / count) for master, cpu, took in zip(masters, before, seconds)]

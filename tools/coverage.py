@@ -12,7 +12,7 @@ import subprocess
 import sys
 import tempfile
 
-import run_tests
+from tools import run_tests
 
 EVERYTHING = ["suite:unit", "suite:sim", "suite:integration"]
 LARGEST = 25

@@ -3,10 +3,11 @@ import base64
 import json
 import subprocess
 
-from api import Api
 from behaviour import behaviour, condition, eventually, refused, true
 from harness import equal, scratch
+from harness.api import tls_context
 from objects import lives, pod
+from things import DiscoveringApi
 
 
 def request(p, name):
@@ -104,7 +105,7 @@ def reviews(p):
     p.things("serviceaccounts").create({"metadata": {"name": "user"}})
     user = {"user": f"system:serviceaccount:{p.ns}:user", "groups": ["system:authenticated"]}
     token = token_of(p, "user")["status"]["token"]
-    himself = Api(f"https://{p.api.host}", p.cluster.status()["ca"], headers={"authorization": f"Bearer {token}"})
+    himself = DiscoveringApi(p.api.address, tls_context(p.cluster.status()["ca"]), headers={"authorization": f"Bearer {token}"})
     all_ways = lambda: (ask("SubjectAccessReview", f"{group}/subjectaccessreviews", **user),
                         ask("LocalSubjectAccessReview", f"{group}/namespaces/{p.ns}/localsubjectaccessreviews", **user),
                         ask("SelfSubjectAccessReview", f"{group}/selfsubjectaccessreviews", himself))

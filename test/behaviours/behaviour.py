@@ -10,9 +10,10 @@ import threading
 import time
 import traceback
 
-from api import Api, Refused
 import harness
 from harness import SOURCE, Cluster, Failure
+from harness.api import Refused
+from things import DiscoveringApi
 
 NAMES = SOURCE / "test/data/behaviours.tsv"
 # Most of them wait for something.
@@ -93,8 +94,7 @@ def start():
     """A cluster with hollow nodes. Some are for those who do to a node what others would feel."""
     cluster = Cluster("--members", "1", "--hollow-nodes", str(SHARED + ALONE))
     atexit.register(cluster.close)
-    told = cluster.status()
-    api = Api(told["members"][0]["api"], told["ca"], told["cert"], told["key"])
+    api = DiscoveringApi.of_cluster(cluster.status())
     nodes = api.things("nodes")
     eventually("all nodes are ready", lambda: [condition(n, "Ready")[0] for n in nodes.items()] == ["True"] * (SHARED + ALONE), seconds=60)
     for i in range(SHARED, SHARED + ALONE):

@@ -21,7 +21,7 @@ def api_versions(p):
 
 @behaviour("Kubectl, cluster info")
 def cluster_info(p):
-    contains(re.sub(r"\x1b\[[0-9;]*m", "", p.kubectl("cluster-info")), f"Kubernetes control plane is running at https://{p.api.host}")
+    contains(re.sub(r"\x1b\[[0-9;]*m", "", p.kubectl("cluster-info")), f"Kubernetes control plane is running at https://{p.api.address}")
 
 
 @behaviour("Kubectl, version")

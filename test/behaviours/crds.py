@@ -1,8 +1,8 @@
 """Custom resources."""
-from api import Things
 from behaviour import behaviour, condition, eventually, refused, true
 from harness import contains, equal
 from objects import has_status
+from things import Things
 
 ANY = {"type": "object", "x-kubernetes-preserve-unknown-fields": True}
 
@@ -87,9 +87,9 @@ def defaulting(p):
 
 @behaviour("Custom Resource Definition, discovery")
 def in_discovery(p):
-    true("apiextensions.k8s.io" in [g["name"] for g in p.api.get("/apis")["groups"]], "the group is there")
-    equal([v["groupVersion"] for v in p.api.get("/apis/apiextensions.k8s.io")["versions"]], ["apiextensions.k8s.io/v1"])
-    true("customresourcedefinitions" in [r["name"] for r in p.api.get("/apis/apiextensions.k8s.io/v1")["resources"]], "the resource is there")
+    true("apiextensions.k8s.io" in [g["name"] for g in p.api.call("GET", "/apis")["groups"]], "the group is there")
+    equal([v["groupVersion"] for v in p.api.call("GET", "/apis/apiextensions.k8s.io")["versions"]], ["apiextensions.k8s.io/v1"])
+    true("customresourcedefinitions" in [r["name"] for r in p.api.call("GET", "/apis/apiextensions.k8s.io/v1")["resources"]], "the resource is there")
 
 
 @behaviour("custom-resource-definition-field-selectors-list-watch-register-informers")

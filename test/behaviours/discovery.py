@@ -48,29 +48,29 @@ def aggregated_custom(p):
 @behaviour("Aggregated Discovery Endpoint Accept Headers")
 def accept(p):
     for root in ("/api", "/apis"):
-        code, headers, text = p.api.ask("GET", root, headers={"accept": AGGREGATED})
+        code, headers, text = p.api.send("GET", root, headers={"accept": AGGREGATED})
         equal((code, headers["content-type"]), (200, AGGREGATED))
-        true('"kind":"APIGroupDiscoveryList"' in text.replace('": "', '":"'), text[:100])
-    _, headers, _ = p.api.ask("GET", "/api", headers={"accept": AGGREGATED})
-    again = p.api.ask("GET", "/api", headers={"accept": AGGREGATED, "if-none-match": headers["etag"]})
-    equal((again[0], again[2]), (304, ""), "what is known is not sent again")
+        true('"kind":"APIGroupDiscoveryList"' in text.decode().replace('": "', '":"'), text[:100])
+    _, headers, _ = p.api.send("GET", "/api", headers={"accept": AGGREGATED})
+    again = p.api.send("GET", "/api", headers={"accept": AGGREGATED, "if-none-match": headers["etag"]})
+    equal((again[0], again[2]), (304, b""), "what is known is not sent again")
     equal(p.api.call("GET", "/apis", accept=f"application/json;g=apidiscovery.k8s.io;v=v2beta9;as=APIGroupDiscoveryList,{AGGREGATED}")["kind"], "APIGroupDiscoveryList")
-    equal((p.api.get("/apis")["kind"], p.api.get("/api")["kind"]), ("APIGroupList", "APIVersions"))
+    equal((p.api.call("GET", "/apis")["kind"], p.api.call("GET", "/api")["kind"]), ("APIGroupList", "APIVersions"))
 
 
 @behaviour("Aggregated Discovery Endpoint Accept Headers CRDs")
 def accept_custom(p):
     crd = define(p, definition(p, "gizmo"))
     eventually("it is told of", lambda: resource_of(p, crd))
-    eventually("the other document has it, too", lambda: crd["spec"]["group"] in [g["name"] for g in p.api.get("/apis")["groups"]])
+    eventually("the other document has it, too", lambda: crd["spec"]["group"] in [g["name"] for g in p.api.call("GET", "/apis")["groups"]])
 
 
 @behaviour("Discovery, confirm the PreferredVersion for each api group")
 def preferred(p):
-    for group in p.api.get("/apis")["groups"]:
+    for group in p.api.call("GET", "/apis")["groups"]:
         if group["name"].endswith(".example.com"):
             continue  # those of others come and go
-        one = p.api.get(f"/apis/{group['name']}")
+        one = p.api.call("GET", f"/apis/{group['name']}")
         true(one["preferredVersion"] in one["versions"] and one["preferredVersion"] == group["preferredVersion"], group["name"])
         true(all(v["groupVersion"] == f"{group['name']}/{v['version']}" for v in one["versions"]), group["name"])
 
@@ -83,9 +83,9 @@ def each_group(p):
               "networking.k8s.io": "ingresses", "node.k8s.io": "runtimeclasses", "policy": "poddisruptionbudgets", "scheduling.k8s.io": "priorityclasses",
               "storage.k8s.io": "csinodes", "flowcontrol.apiserver.k8s.io": "flowschemas", "rbac.authorization.k8s.io": "roles", "resource.k8s.io": "resourceclaims"}
     for name, resource in wanted.items():
-        version = p.api.get(f"/apis/{name}")["preferredVersion"]["groupVersion"]
-        listed = p.api.get(f"/apis/{version}")
+        version = p.api.call("GET", f"/apis/{name}")["preferredVersion"]["groupVersion"]
+        listed = p.api.call("GET", f"/apis/{version}")
         equal(listed["groupVersion"], version)
         found = next(r for r in listed["resources"] if r["name"] == resource)
         true(found["kind"] and found["verbs"], resource)
-    true("pods" in [r["name"] for r in p.api.get("/api/v1")["resources"]], "the core group")
+    true("pods" in [r["name"] for r in p.api.call("GET", "/api/v1")["resources"]], "the core group")

@@ -1,10 +1,10 @@
 """What is said of fields that no schema knows, and of those that come twice."""
 import json
 
-from api import KINDS
 from behaviour import behaviour, refused
 from crds import ANY, define, definition, things_of
 from harness import contains, equal
+from harness.api import PATCHES
 from objects import workload
 
 EMBEDDED = {"type": "object", "x-kubernetes-embedded-resource": True, "x-kubernetes-preserve-unknown-fields": True}
@@ -13,14 +13,14 @@ EMBEDDED = {"type": "object", "x-kubernetes-embedded-resource": True, "x-kuberne
 def write(things, method, name, text, validation, kind="application/json"):
     """The answer's code, its warnings and what else it says."""
     path = things.path if method == "POST" else things.at(name)
-    manager = "&fieldManager=tester&force=true" if kind == KINDS["apply"] else ""
-    code, headers, said = things.api.ask(method, f"{path}?fieldValidation={validation}&dryRun=All{manager}", text, {"content-type": kind})
-    return code, " ".join(headers.get_all("warning") or []).replace('\\"', '"'), said.replace('\\"', '"')
+    manager = "&fieldManager=tester&force=true" if kind == PATCHES["apply"] else ""
+    code, headers, said = things.api.send(method, f"{path}?fieldValidation={validation}&dryRun=All{manager}", {"content-type": kind}, text)
+    return code, " ".join(headers.get_all("warning") or []).replace('\\"', '"'), said.decode().replace('\\"', '"')
 
 
 def undeclared(things, text, *paths):
     """Who applies such an object is told what no schema declares, however much he asks not to be."""
-    code, _, said = write(things, "PATCH", json.loads(text)["metadata"]["name"], text, "Strict", KINDS["apply"])
+    code, _, said = write(things, "PATCH", json.loads(text)["metadata"]["name"], text, "Strict", PATCHES["apply"])
     equal(code >= 400, True, said)
     for path in paths:
         contains(said, f"{path}: field not declared in schema")
@@ -29,7 +29,7 @@ def undeclared(things, text, *paths):
 def told(things, text, *faults, kinds=(), create=True):
     """Whichever way such an object comes: refused for these faults when it is asked to be strict, else warned of, or taken without a word."""
     name = json.loads(text)["metadata"]["name"]
-    ways = ([("POST", "application/json")] if create else []) + [("PATCH", KINDS[k]) for k in kinds]
+    ways = ([("POST", "application/json")] if create else []) + [("PATCH", PATCHES[k]) for k in kinds]
     for method, kind in ways:
         code, _, said = write(things, method, name, text, "Strict", kind)
         equal(code, 400, f"{method} {kind}: {said}")
@@ -86,7 +86,7 @@ SPEC = {"type": "object", "properties": {"spec": {"type": "object", "properties"
 @behaviour("Server side field validation, valid CR with validation schema")
 def valid(p):
     things, thing = custom(p, SPEC, foo="bar", ports=[{"port": 80}])
-    for method, kind in (("POST", "application/json"), ("PATCH", KINDS["apply"])):
+    for method, kind in (("POST", "application/json"), ("PATCH", PATCHES["apply"])):
         code, warnings, said = write(things, method, "new", json.dumps(thing), "Strict", kind)
         equal((code, warnings), (201, ""), said)
     things.apply(thing, fieldValidation="Strict")
@@ -114,7 +114,7 @@ def duplicates(p):
     things, thing = custom(p, preserving, foo="bar", unknown="kept")
     told(things, written(thing, spec='"foo": "first"'), 'duplicate field "spec.foo"')
     yaml = "\n".join([f"apiVersion: {thing['apiVersion']}", f"kind: {thing['kind']}", "metadata: {name: new}", "spec:", "  foo: first", "  foo: second"])
-    code, _, said = write(things, "PATCH", "new", yaml, "Strict", KINDS["apply"])
+    code, _, said = write(things, "PATCH", "new", yaml, "Strict", PATCHES["apply"])
     equal(code, 400, said)
     contains(said, 'line 6: key "foo" already set in map')
     equal(things.create(thing, fieldValidation="Strict")["spec"]["unknown"], "kept")

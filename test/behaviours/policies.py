@@ -1,7 +1,7 @@
 """Admission policies in CEL."""
-from api import Refused
 from behaviour import behaviour, eventually, refused, true
 from harness import contains, equal
+from harness.api import Refused
 from objects import has_status, lives, workload
 
 

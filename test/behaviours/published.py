@@ -15,7 +15,7 @@ def described(p, crd, version=None):
     """The definition in the document for all (v2), if it is there."""
     group, version = crd["spec"]["group"], version or crd["spec"]["versions"][0]["name"]
     wanted = {"group": group, "version": version, "kind": crd["spec"]["names"]["kind"]}
-    for one in p.api.get("/openapi/v2")["definitions"].values():
+    for one in p.api.call("GET", "/openapi/v2")["definitions"].values():
         if wanted in one.get("x-kubernetes-group-version-kind", []):
             return one
     return None
@@ -107,7 +107,7 @@ def versions(p):
     define(p, crd)
     for version in ("v2", "v3"):
         eventually("each version is described", lambda: described(p, crd, version))
-        document = p.api.get(f"/openapi/v3/apis/{crd['spec']['group']}/{version}")
+        document = p.api.call("GET", f"/openapi/v3/apis/{crd['spec']['group']}/{version}")
         true(any("Foo CRD for Testing" == s.get("description") for s in document["components"]["schemas"].values()), "in the group version's own document, too")
 
 

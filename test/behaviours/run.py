@@ -4,12 +4,11 @@ import importlib
 import pathlib
 import sys
 
-HERE = pathlib.Path(__file__).resolve().parent
-sys.path.insert(0, str(HERE.parent / "integration"))
+from behaviour import main
 
-from behaviour import main  # noqa: E402
+HERE = pathlib.Path(__file__).resolve().parent
 
 for file in sorted(HERE.glob("*.py")):
-    if file.stem not in ("run", "api", "behaviour", "objects"):
+    if file.stem not in ("run", "things", "behaviour", "objects"):
         importlib.import_module(file.stem)
 main(sys.argv[1:])

@@ -15,7 +15,7 @@ def service(name="web", port=80, **spec):
 
 @behaviour("kubernetes.default Endpoints and EndpointSlices")
 def own_endpoints(p):
-    address, port = p.api.host.split(":")
+    address, port = p.api.address.split(":")
     subsets = p.api.things("endpoints", "default").get("kubernetes")["subsets"]
     equal([(s["addresses"], [x["port"] for x in s["ports"]]) for s in subsets], [([{"ip": address}], [int(port)])])
     slices = p.api.things("endpointslices", "default").items(labelSelector=f"{SLICE}=kubernetes")

@@ -14,7 +14,7 @@ def flow_schemas(p):
         return {"spec": {"priorityLevelConfiguration": {"name": "global-default"}, "matchingPrecedence": 10000,
                          "rules": [{"subjects": [{"kind": "User", "user": {"name": "example"}}],
                                     "nonResourceRules": [{"verbs": ["*"], "nonResourceURLs": ["*"]}]}]}}
-    equal(p.api.get("/apis/flowcontrol.apiserver.k8s.io")["preferredVersion"]["version"], "v1")
+    equal(p.api.call("GET", "/apis/flowcontrol.apiserver.k8s.io")["preferredVersion"]["version"], "v1")
     lives(p, "flowschemas", make, lambda x: x["spec"].update(matchingPrecedence=9999))
     things = p.things("flowschemas")
     things.create({"metadata": {"name": p.name}, **make("")})
@@ -128,7 +128,7 @@ def priority_classes(p):
 
 @behaviour("Confirm a server version")
 def version(p):
-    said = p.api.get("/version")
+    said = p.api.call("GET", "/version")
     equal(said["major"], "1")
     true(int(said["minor"].rstrip("+")) >= 36 and said["gitVersion"].startswith("v1."), said)
     true(said["platform"] and datetime.datetime.fromisoformat(said["buildDate"]), said)

@@ -1,73 +1,15 @@
-"""A small client of the Kubernetes API, over HTTPS and JSON."""
-import http.client
+"""The objects of each resource, by the names that discovery gives them."""
 import json
-import ssl
-import threading
 import urllib.parse
 
 from harness import Failure
-
-KINDS = {"merge": "application/merge-patch+json", "json": "application/json-patch+json", "strategic": "application/strategic-merge-patch+json",
-         "apply": "application/apply-patch+yaml"}
+from harness.api import PATCHES, Api, Refused
 
 
-class Refused(Failure):
-    """What the server answers instead of what was asked for."""
-
-    def __init__(self, method, path, code, body):
-        self.code = code
-        try:
-            self.status = json.loads(body)
-        except ValueError:
-            self.status = {}
-        self.reason = self.status.get("reason", "")
-        self.message = self.status.get("message", body)
-        super().__init__(f"{method} {path}: {code} {self.reason}: {self.message}")
-
-
-class Api:
-    """Of one server, as whom the certificate names. Each thread keeps a connection."""
-
-    def __init__(self, url, ca, cert=None, key=None, headers=None):
-        self.host = urllib.parse.urlsplit(url).netloc
-        self.tls = ssl.create_default_context(cafile=ca)
-        if cert:
-            self.tls.load_cert_chain(cert, key)
-        self.headers = headers or {}
-        self.mine = threading.local()
+class DiscoveringApi(Api):
+    def __init__(self, *args, **kw):
+        super().__init__(*args, **kw)
         self.known = {}
-
-    def connect(self, timeout=60):
-        return http.client.HTTPSConnection(self.host, context=self.tls, timeout=timeout)
-
-    def ask(self, method, path, body=None, headers=None):
-        """The answer's code, headers and text."""
-        for last in (False, True):
-            if getattr(self.mine, "connection", None) is None:
-                self.mine.connection = self.connect()
-            connection = self.mine.connection
-            try:
-                connection.request(method, path, body, {**self.headers, **(headers or {})})
-                answer = connection.getresponse()
-                return answer.status, answer.headers, answer.read().decode()
-            except (http.client.RemoteDisconnected, ConnectionError):
-                # One that rested may have been closed meanwhile.
-                self.mine.connection = None
-                if last:
-                    raise
-
-    def call(self, method, path, thing=None, kind="application/json", accept="application/json", **query):
-        """What a call answers, as an object. Refused when that is an error."""
-        if query:
-            path += ("&" if "?" in path else "?") + urllib.parse.urlencode({k: str(v).lower() if isinstance(v, bool) else v for k, v in query.items()})
-        body = thing if thing is None or isinstance(thing, str) else json.dumps(thing)
-        code, _, text = self.ask(method, path, body, {"accept": accept, **({"content-type": kind} if body is not None else {})})
-        if code >= 400:
-            raise Refused(method, path, code, text)
-        return json.loads(text) if text.startswith("{") else text
-
-    def get(self, path, **query):
-        return self.call("GET", path, **query)
 
     def resources(self):
         """Where each is, by its name and by its name and group."""
@@ -101,10 +43,10 @@ class Things:
         return f"{self.path}/{name}" + (f"/{sub}" if sub else "")
 
     def get(self, name, sub=None, **query):
-        return self.api.get(self.at(name, sub), **query)
+        return self.api.call("GET", self.at(name, sub), **query)
 
     def list(self, **query):
-        return self.api.get(self.path, **query)
+        return self.api.call("GET", self.path, **query)
 
     def items(self, **query):
         return self.list(**query)["items"]
@@ -119,10 +61,10 @@ class Things:
         return self.api.call("PUT", self.at(thing["metadata"]["name"], sub), {**self.type, **thing}, **query)
 
     def patch(self, name, patch, kind="merge", sub=None, **query):
-        return self.api.call("PATCH", self.at(name, sub), patch, KINDS[kind], **query)
+        return self.api.call("PATCH", self.at(name, sub), patch, PATCHES[kind], **query)
 
     def apply(self, thing, manager="tester", **query):
-        return self.api.call("PATCH", self.at(thing["metadata"]["name"]), {**self.type, **thing}, KINDS["apply"], fieldManager=manager, **query)
+        return self.api.call("PATCH", self.at(thing["metadata"]["name"]), {**self.type, **thing}, PATCHES["apply"], fieldManager=manager, **query)
 
     def change(self, name, how, sub=None):
         """Reads, changes by how(object) and writes, until nobody was faster."""
@@ -156,10 +98,8 @@ class Watch:
     """Changes, as they come. Closes itself at the end of a with statement."""
 
     def __init__(self, things, seconds, query):
-        self.connection = things.api.connect(seconds)
         query = urllib.parse.urlencode({"watch": "true", "timeoutSeconds": seconds, **query})
-        self.connection.request("GET", f"{things.path}?{query}", headers=things.api.headers)
-        self.answer = self.connection.getresponse()
+        self.answer = things.api.stream(f"{things.path}?{query}", timeout=seconds)
         if self.answer.status != 200:
             raise Refused("GET", things.path, self.answer.status, self.answer.read().decode())
 
@@ -167,7 +107,6 @@ class Watch:
         return self
 
     def __exit__(self, *_):
-        self.connection.close()
         self.answer.close()
 
     def next(self):

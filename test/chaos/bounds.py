@@ -2,8 +2,8 @@
 
 import re
 
+from chaos.report import Row
 from harness import SOURCE
-from report import Row
 
 PAGE = SOURCE / "docs/internals/failure-testing.md"
 

@@ -7,11 +7,9 @@ import time
 import typing
 from concurrent.futures import ThreadPoolExecutor
 
-import hosts
-import slowness
-from api import Api, Credentials
-from cluster import Balancer
-from harness import equal, run
+from harness import equal, namespaces, run, slowness
+from harness.api import Credentials
+from harness.ha_cluster import Balancer
 
 ON_MASTERS = ("leader", "follower", "controllers", "scheduler")
 ON_BALANCERS = ("balancer", "standby")
@@ -41,13 +39,13 @@ def program(host):
 
 
 def isolate(host):
-    hosts.cut([host], hosts.others(host))
-    hosts.cut(hosts.others(host), [host])
+    namespaces.cut([host], namespaces.others(host))
+    namespaces.cut(namespaces.others(host), [host])
 
 
 @fault("kill -9, started again later", (2, 4), ON_MASTERS + ON_BALANCERS)
 def kill(cluster, host, seconds):
-    host.send("KILL", program(host))
+    host.pkill("KILL", program(host))
     time.sleep(seconds)
     host.start_again()
 
@@ -62,39 +60,39 @@ def power(cluster, host, seconds):
 
 @fault("SIGSTOP for longer than the leases, then it wakes", (17, 19), ON_MASTERS + ("balancer",))
 def hang(cluster, host, seconds):
-    host.send("STOP", program(host))
+    host.pkill("STOP", program(host))
     time.sleep(seconds)
-    host.send("CONT", program(host))
+    host.pkill("CONT", program(host))
 
 
 @fault("cut off from everybody", (8, 12), ON_MASTERS + ON_BALANCERS)
 def cut_off(cluster, host, seconds):
     isolate(host)
     time.sleep(seconds)
-    hosts.mend()
+    namespaces.mend()
 
 
 @fault("hears nobody, and is heard", (6, 9), ("leader", "follower", "balancer"))
 def deaf(cluster, host, seconds):
-    hosts.cut(hosts.others(host), [host])
+    namespaces.cut(namespaces.others(host), [host])
     time.sleep(seconds)
-    hosts.mend()
+    namespaces.mend()
 
 
 @fault("hears, and nobody hears it", (6, 9), ("leader", "follower", "balancer"))
 def mute(cluster, host, seconds):
-    hosts.cut([host], hosts.others(host))
+    namespaces.cut([host], namespaces.others(host))
     time.sleep(seconds)
-    hosts.mend()
+    namespaces.mend()
 
 
 @fault("it and another master do not hear each other; the third hears both", (8, 12), ("leader", "follower"))
 def part(cluster, host, seconds):
     other = next(m for m in cluster.masters if m is not host)
-    hosts.cut([host], [other])
-    hosts.cut([other], [host])
+    namespaces.cut([host], [other])
+    namespaces.cut([other], [host])
     time.sleep(seconds)
-    hosts.mend()
+    namespaces.mend()
 
 
 @fault("its link goes for a second, and comes back for two", (9, 12), ("leader", "follower", "balancer"))
@@ -103,12 +101,12 @@ def flap(cluster, host, seconds):
     while time.monotonic() < until:
         isolate(host)
         time.sleep(1)
-        hosts.mend()
+        namespaces.mend()
         time.sleep(2)
 
 
 def links_of(host):
-    return [(host, other) for other in hosts.others(host)]
+    return [(host, other) for other in namespaces.others(host)]
 
 
 def between_members(cluster):
@@ -141,13 +139,13 @@ def long_links(cluster, host, seconds):
 
 @fault("10 Mbit/s between the members, and a write of 1 MB every 3 s", (10, 12), ("members",))
 def thin_links(cluster, host, seconds):
-    api, path = Api(Credentials(cluster.kubeconfig)), "/api/v1/namespaces/default/configmaps"
+    api, path = Credentials(cluster.kubeconfig).client(), "/api/v1/namespaces/default/configmaps"
     with slowness.slow_links(between_members(cluster), mbit=10):
         until = time.monotonic() + seconds
         while time.monotonic() < until:
             large = {"metadata": {"name": "large"}, "data": {"v": os.urandom(500_000).hex()}}
-            equal(api.ask("POST", path, large)[0], 201, "a large write on a thin link")
-            api.ask("DELETE", f"{path}/large")
+            equal(api.request("POST", path, large)[0], 201, "a large write on a thin link")
+            api.request("DELETE", f"{path}/large")
             time.sleep(2)
 
 
@@ -156,7 +154,7 @@ def slow_kill(cluster, host, seconds):
     disks = slowness.slow_disks([m.fsyncs for m in cluster.masters], 0.5)
     with disks, slowness.slow_links(between_members(cluster), round_trip=0.3, mbit=10):
         time.sleep(5)
-        host.send("KILL", "coxswain")
+        host.pkill("KILL", "coxswain")
         time.sleep(seconds)
     host.start_again()
 

@@ -4,8 +4,8 @@ import collections
 import json
 import subprocess
 
+from chaos.load import REPLICAS, SURGE
 from harness import BUILD
-from load import REPLICAS, SURGE
 
 CHECK_HISTORY = str(BUILD / "test/support/check_history")
 

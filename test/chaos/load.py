@@ -10,7 +10,7 @@ import signal
 import threading
 import time
 
-from api import FAILED, Api, Credentials
+from harness.api import FAILED, Credentials
 
 NAMESPACE = "/api/v1/namespaces/chaos"
 MAPS = f"{NAMESPACE}/configmaps"
@@ -30,7 +30,7 @@ class Client:
     """One request at a time. What it was not answered has no `returned_us`."""
 
     def __init__(self, options, credentials, name):
-        self.api, self.name, self.random = Api(credentials), name, random.Random(f"{options.seed} {name}")
+        self.api, self.name, self.random = credentials.client(), name, random.Random(f"{options.seed} {name}")
         self.out = open(options.out / f"{name}.jsonl", "w", buffering=1 << 16)
         self.soak = options.soak
 
@@ -44,7 +44,7 @@ class Client:
         """The answer's status and object; notes what went wrong in `record`, which goes without an answer then."""
         record["invoked_us"] = now_us()
         try:
-            status, found = self.api.ask(method, path, body, kind)
+            status, found = self.api.request(method, path, body, kind)
             if status < 500 and status != 429:
                 record["returned_us"] = now_us()
                 return status, found
@@ -242,7 +242,7 @@ class Watcher(Client):
     def turn(self):
         try:
             if self.revision == 0:
-                status, found = self.api.ask("GET", self.path)
+                status, found = self.api.request("GET", self.path)
                 if status != 200:
                     return
                 self.revision = int(found["metadata"]["resourceVersion"])
@@ -268,7 +268,7 @@ def prepare(api, namespace="chaos"):
     strategy = {"type": "RollingUpdate", "rollingUpdate": {"maxSurge": SURGE, "maxUnavailable": 1}}
     spec = {"replicas": REPLICAS, "selector": {"matchLabels": labels}, "template": pod, "strategy": strategy, "revisionHistoryLimit": 2}
     for path, body in (("/api/v1/namespaces", {"metadata": {"name": namespace}}), (DEPLOYMENT.replace("chaos", namespace), {"metadata": {"name": "web"}, "spec": spec})):
-        status, found = api.ask("POST", path, body)
+        status, found = api.request("POST", path, body)
         if status != 201:
             raise SystemExit(f"{path}: {status} {found}")
 
@@ -282,7 +282,7 @@ def main():
     flags.add_argument("--soak", action="store_true", help="a light load that stores no more as time goes on")
     options = flags.parse_args()
     credentials = Credentials(options.kubeconfig)
-    prepare(Api(credentials))
+    prepare(credentials.client())
     clients = [Keys(options, credentials, i) for i in range(options.clients)]
     clients += [Rollouts(options, credentials, "rollouts"), Services(options, credentials, "services")]
     clients += [Janitor(options, credentials, "janitor")] if options.soak else []
@@ -298,12 +298,12 @@ def main():
     for client in clients:
         if client not in watchers:
             client.thread.join(20)
-    catch_up(Api(credentials), watchers)
+    catch_up(credentials.client(), watchers)
 
 
 def catch_up(api, watchers):
     """Each is told of a last change. One whose connection died unnoticed finds that out by its keepalive; those to whom nothing is sent are helped."""
-    status, last = api.ask("POST", MAPS, {"metadata": {"name": "the-last"}})
+    status, last = api.request("POST", MAPS, {"metadata": {"name": "the-last"}})
     if status != 201:
         raise SystemExit(f"the last change: {status} {last}")
     behind = [w for w in watchers if w.path == MAPS]

@@ -3,7 +3,6 @@
 import argparse
 import collections
 import json
-import os
 import pathlib
 import random
 import shutil
@@ -11,10 +10,7 @@ import subprocess
 import sys
 import time
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "integration"))
-
-import hosts  # noqa: E402: found by the line above
-from harness import SOURCE, Failure, Skip, eventually  # noqa: E402
+from harness import SOURCE, Failure, Skip, eventually, namespaces
 
 SETTLE = 2  # seconds between faults
 CANNOT = 77  # exit code where there can be no namespaces
@@ -40,7 +36,7 @@ def parse():
 
 def chosen(words):
     """(role, fault) of everything that --faults names."""
-    import faults
+    from chaos import faults
     everything = [(role, name) for name, fault in faults.ALL.items() for role in fault.roles]
     if not words:
         return everything
@@ -55,7 +51,7 @@ def chosen(words):
 
 def plan(options):
     """Faults in an order, each with its seconds, all from the seed."""
-    import faults
+    from chaos import faults
     chance, begin, done = random.Random(options.seed), time.monotonic(), 0
     while time.monotonic() < begin + options.minutes * 60 if options.minutes else done < options.rounds:
         done += 1
@@ -86,8 +82,8 @@ class Load:
 
 def suffer(cluster, options, soak):
     """One fault after the other, a row each; and what is wrong with where the floating address was. Ctrl-C ends it: what there is will be judged."""
-    import faults
-    from report import Row
+    from chaos import faults
+    from chaos.report import Row
     rows, wrong = [], []
 
     def row(role, fault, host, run):
@@ -112,7 +108,7 @@ def suffer(cluster, options, soak):
             if role == "balancer" and name in moves and cluster.balancer() is host:
                 wrong.append(f"{name}: the address is still on {host.name}")
     except KeyboardInterrupt:
-        hosts.mend()
+        namespaces.mend()
     return rows, wrong
 
 
@@ -127,18 +123,18 @@ def final_contents(cluster):
     except Failure as e:
         wrong.append(str(e))
     path = "/api/v1/namespaces/chaos/configmaps"
-    return {m.name: {o["metadata"]["name"]: o.get("data", {}).get("v") for o in m.api.ask("GET", path)[1]["items"]} for m in cluster.masters}, wrong
+    return {m.name: {o["metadata"]["name"]: o.get("data", {}).get("v") for o in m.api.request("GET", path)[1]["items"]} for m in cluster.masters}, wrong
 
 
 def main():
     options = parse()
     if options.list:
-        import faults
+        from chaos import faults
         for name, fault in faults.ALL.items():
             print(f"{name:<16} {fault.about}: {', '.join(fault.roles)}")
         return 0
     chosen(options.faults)
-    hosts.isolate()
+    namespaces.isolate()
     options.out.mkdir(parents=True, exist_ok=True)
     try:
         return measure(options)
@@ -147,16 +143,16 @@ def main():
 
 
 def measure(options):
-    from bounds import long_waits
-    from cluster import Cluster
-    from faults import NEED_SLOW_DISKS
-    from judgement import Judgement
-    from report import table, timeline
-    from soak import Soak
+    from chaos.bounds import long_waits
+    from chaos.faults import NEED_SLOW_DISKS
+    from chaos.judgement import Judgement
+    from chaos.report import table, timeline
+    from chaos.soak import Soak
+    from harness.ha_cluster import Cluster
     began = time.monotonic()
     cluster = Cluster(vip=options.vip, slow_disks=any(name in NEED_SLOW_DISKS for _, name in chosen(options.faults)))
     print(
-        f"# a cluster on {len(hosts.Host.all)} hosts after {time.monotonic() - began:.1f} s; seed {options.seed}",
+        f"# a cluster on {len(namespaces.NamespaceHost.all)} hosts after {time.monotonic() - began:.1f} s; seed {options.seed}",
         flush=True,
     )
     soak = Soak(cluster) if options.minutes else None
@@ -182,8 +178,8 @@ def measure(options):
 
 def keep_logs(directory):
     """They lie on disks that go with this program."""
-    for log in [*hosts.DISKS.glob("*.log"), *hosts.DISKS.glob("*/coxswain/state/log")]:
-        shutil.copy(log, directory / f"{'-'.join(log.relative_to(hosts.DISKS).parts[:1]).removesuffix('.log')}.log")
+    for log in [*namespaces.DISKS.glob("*.log"), *namespaces.DISKS.glob("*/coxswain/state/log")]:
+        shutil.copy(log, directory / f"{'-'.join(log.relative_to(namespaces.DISKS).parts[:1]).removesuffix('.log')}.log")
 
 
 if __name__ == "__main__":

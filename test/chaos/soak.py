@@ -6,9 +6,9 @@ import statistics
 import threading
 import time
 
-from api import Api, Credentials
+from chaos.load import prepare
 from harness import Failure, eventually
-from load import prepare
+from harness.api import Credentials
 
 ENDS_PROCESS = ("kill", "power", "restart", "rolling-restart", "slow-kill", "old-disk")
 HISTORY_EVENTS = 4096  # that the watch cache keeps of each resource
@@ -23,27 +23,27 @@ def fill_histories(api):
     """The watch cache's history is bounded, but under a light load it would grow for most of an hour."""
     at = "namespaces/warm-up"
     prepare(api, "warm-up")
-    api.ask("POST", f"/api/v1/{at}/services", {"metadata": {"name": "web"}, "spec": {"ports": [{"port": 80}]}})
-    api.ask("POST", f"/apis/coordination.k8s.io/v1/{at}/leases", {"metadata": {"name": "web"}})
+    api.request("POST", f"/api/v1/{at}/services", {"metadata": {"name": "web"}, "spec": {"ports": [{"port": 80}]}})
+    api.request("POST", f"/apis/coordination.k8s.io/v1/{at}/leases", {"metadata": {"name": "web"}})
     collections = [f"/api/v1/{at}/{resource}" for resource in ("pods", "services", "events", "configmaps")]
     collections += [f"/apis/apps/v1/{at}/{resource}" for resource in ("replicasets", "deployments")]
     collections += [f"/apis/coordination.k8s.io/v1/{at}/leases", "/apis/networking.k8s.io/v1/ipaddresses"]
     for path in collections:
-        items = eventually(f"there is an object in {path}", lambda path=path: api.ask("GET", path)[1]["items"])
+        items = eventually(f"there is an object in {path}", lambda path=path: api.request("GET", path)[1]["items"])
         for number in range(HISTORY_EVENTS):
             patch = {"metadata": {"labels": {"warm-up": str(number)}}}
             name = items[0]["metadata"]["name"]
-            status, response = api.ask("PATCH", f"{path}/{name}", patch, "application/merge-patch+json")
+            status, response = api.request("PATCH", f"{path}/{name}", patch, "application/merge-patch+json")
             if status != 200:
                 raise Failure(f"{path}/{name}: {status} {response}")
-    api.ask("DELETE", f"/api/v1/{at}")
+    api.request("DELETE", f"/api/v1/{at}")
 
 
 class Soak:
     def __init__(self, cluster):
         self.survivor, self.samples = cluster.masters[0], []
         began = time.monotonic()
-        fill_histories(Api(Credentials(cluster.kubeconfig), f"{self.survivor.address}:6443"))
+        fill_histories(Credentials(cluster.kubeconfig).client(f"{self.survivor.address}:6443"))
         print(f"# the watch caches are full after {time.monotonic() - began:.0f} s", flush=True)
         self.pids = self.processes().keys()
         threading.Thread(target=self.sample, daemon=True).start()
@@ -53,7 +53,7 @@ class Soak:
 
     def processes(self):
         """By ID, the name and the anonymous resident memory in MB of the server and its children."""
-        found, namespace = {}, pathlib.Path(f"/proc/{self.survivor.pid}/ns/pid").readlink()
+        found, namespace = {}, pathlib.Path(f"/proc/{self.survivor.init_pid}/ns/pid").readlink()
         for process in pathlib.Path("/proc").glob("[0-9]*"):
             try:
                 words = (process / "status").read_text().split()

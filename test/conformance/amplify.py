@@ -8,10 +8,8 @@ import sys
 import time
 from collections.abc import Iterable
 
-from amplification.plane import Plane, Trial
-
-# isort: split
-from amplification import headers, objects, random_objects, responses
+from conformance.amplification import headers, objects, random_objects, responses
+from conformance.amplification.plane import Plane, Trial
 
 
 def main() -> int:

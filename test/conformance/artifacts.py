@@ -2,8 +2,8 @@
 
 import json
 
-from empty_root import new_root, start_in, stop
 from harness import BUILD, kubectl, run
+from harness.empty_root import new_root, start_in, stop
 
 RELEASE = BUILD / "release"
 

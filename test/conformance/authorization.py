@@ -13,11 +13,8 @@ import re
 import socket
 import sys
 
-from servers import LoneApi  # puts harness on the path
-
-# isort: split
-import upstream
-from harness import COXSWAIN, SOURCE, eventually, scratch
+from harness import COXSWAIN, SOURCE, eventually, scratch, upstream
+from harness.api_servers import LoneApi
 
 # One request a line: method, path, header set, and one outcome letter per identity.
 RECORDED = SOURCE / "test/data/authorization.tsv.xz"

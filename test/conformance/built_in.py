@@ -5,11 +5,10 @@ import json
 import lzma
 import sys
 
-from servers import LoneApi
-import upstream
-from differences import Differences
-from harness import COXSWAIN, SOURCE, eventually
-from variants import NAMESPACE, scripts
+from conformance.differences import Differences
+from conformance.variants import NAMESPACE, scripts
+from harness import COXSWAIN, SOURCE, eventually, upstream
+from harness.api_servers import LoneApi
 
 # A line for each script: its requests, and upstream's answers.
 KEPT = SOURCE / "test/data/built_in_answers.jsonl.xz"

@@ -9,9 +9,9 @@ import pathlib
 import re
 import sys
 
-import cel_corpus
-import upstream
-from servers import COXSWAIN, LoneApi
+from conformance import cel_corpus
+from harness import COXSWAIN, upstream
+from harness.api_servers import LoneApi
 
 # Columns: a key of PROBES, an expression, and kube-apiserver's answer.
 RECORDED = pathlib.Path(__file__).resolve().parents[1] / "data/cel_answers.tsv"

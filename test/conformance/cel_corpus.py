@@ -6,7 +6,7 @@ import json
 import pathlib
 import re
 
-import upstream
+from harness import upstream
 
 CEL_SPEC = "cel.dev/expr@v0.25.2"
 TOKEN = re.compile(r"""#.*|"(?:\\.|[^"\\])*"|'(?:\\.|[^'\\])*'|\[[\w./]+\]|[\w.+-]+|[{}<>]""")

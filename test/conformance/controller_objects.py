@@ -4,17 +4,14 @@ each step, it compares the objects and Events that the controllers and the sched
 
 import contextlib
 import json
-import pathlib
 import re
 import sys
 import time
 import types
 
-sys.path.append(str(pathlib.Path(__file__).parent / "simulation"))
-from live import SOURCE, LiveCluster
-
-# isort: split
-from differences import walk
+from conformance.differences import walk
+from conformance.simulation.live import LiveCluster
+from harness import SOURCE
 
 KINDS = "all,endpoints,endpointslices,controllerrevisions,pdb,pv,pvc,quota,sa,resourceclaims"
 STEPS = [

@@ -6,12 +6,12 @@ import random
 import sys
 import time
 
-from definitions import DEFINITIONS, Definitions
-from differences import Differences, between
-from raw_json import raw_fields, shuffled
-from servers import Servers, ask_and_wait, serves
+from conformance.definitions import DEFINITIONS, Definitions
+from conformance.differences import Differences, between
+from conformance.raw_json import raw_fields, shuffled
+from conformance.traffic import Traffic
 from harness import SOURCE
-from traffic import Traffic
+from harness.api_servers import Servers, ask_and_wait, serves
 
 # Requests that found something, with upstream's answers, a line each: test/integration/upstream_answers_test.py asks them again.
 KEPT = SOURCE / "test/data/upstream_answers.jsonl"

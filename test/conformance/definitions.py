@@ -1,8 +1,8 @@
 """Random CustomResourceDefinitions: right ones, and right ones that one or two changes made wrong."""
 import copy
 
-from rules import Rules
-from schemas import Schemas
+from conformance.rules import Rules
+from conformance.schemas import Schemas
 
 DEFINITIONS = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions"
 

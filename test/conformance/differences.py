@@ -3,8 +3,8 @@ import collections
 import json
 import re
 
-from expected import ANSWERS, PLACES, reason
-from servers import object_of
+from conformance.expected import ANSWERS, PLACES, reason
+from harness.api_servers import object_of
 
 
 def sorted_faults(body):

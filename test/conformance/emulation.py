@@ -13,14 +13,10 @@ import json
 import lzma
 import sys
 
-from servers import LoneApi
-
-# isort: split
-import authorization
-import built_in
-import upstream
-from differences import Differences, walk
-from harness import COXSWAIN, SOURCE
+from conformance import authorization, built_in
+from conformance.differences import Differences, walk
+from harness import COXSWAIN, SOURCE, upstream
+from harness.api_servers import LoneApi
 
 FLAG = "--emulated-version=" + upstream.MINOR
 OPEN = built_in.OPEN.with_name(f"built_in_open-{upstream.MINOR}.tsv")

@@ -7,12 +7,9 @@ import json
 import pathlib
 import sys
 
-import upstream
-from servers import LoneApi, ask_and_wait
-
-# isort: split
-from harness import COXSWAIN, SOURCE, equal, eventually, main
-from stores import root, spawn
+from harness import COXSWAIN, SOURCE, equal, eventually, main, upstream
+from harness.api_servers import LoneApi, ask_and_wait
+from harness.stores import root, spawn
 
 DATA = SOURCE / "test/data/encryption"
 CORE = "/api/v1/namespaces/default/"

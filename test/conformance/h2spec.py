@@ -6,11 +6,8 @@ import pathlib
 import sys
 from xml.etree import ElementTree
 
-import upstream
-from servers import LoneApi
-
-# isort: split
-from harness import COXSWAIN, SOURCE, run, scratch
+from harness import COXSWAIN, SOURCE, run, scratch, upstream
+from harness.api_servers import LoneApi
 
 MODULE = "github.com/summerwind/h2spec"
 PROGRAM = SOURCE / ".cache/h2spec/h2spec"

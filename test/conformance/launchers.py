@@ -7,10 +7,7 @@ import pathlib
 import shutil
 import sys
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent / "operators"))
-from programs import CACHE, QUICKLY, apart, go, installed
-
-# isort: split
+from conformance.operators.programs import CACHE, QUICKLY, apart, go, installed
 from harness import COXSWAIN, KUBECTL, SOURCE, contains, equal, eventually, kubectl, main, run, scratch
 
 PROGRAMS = CACHE / "launchers"

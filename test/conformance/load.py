@@ -6,14 +6,12 @@ import json
 import pathlib
 import socket
 import subprocess
-import sys
 import urllib.parse
 
 import yaml
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "integration"))
+from conformance.kube_prometheus import Prometheus
 from harness import Cluster, equal, eventually, main
-from kube_prometheus import Prometheus
 
 ADDRESS = "198.51.100.2"  # of in_own_network. The Service proxy does not connect to loopback
 PORT = 9090

@@ -9,13 +9,11 @@ import pathlib
 import re
 import signal
 import ssl
-import sys
 import time
 import urllib.parse
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "integration"))
+from conformance.kube_prometheus import Manifests, Prometheus
 from harness import Cluster, equal, eventually, free_port, main, run, scratch
-from kube_prometheus import Manifests, Prometheus
 
 # Queries that have no data with upstream's components under this load either, except for the Go runtime's.
 WITHOUT_DATA = {

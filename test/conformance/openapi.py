@@ -9,11 +9,8 @@ import json
 import re
 import sys
 
-import upstream
-from servers import LoneApi
-
-# isort: split
-from harness import COXSWAIN, SOURCE
+from harness import COXSWAIN, SOURCE, upstream
+from harness.api_servers import LoneApi
 
 FACTS = SOURCE / "api/facts"
 

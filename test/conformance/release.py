@@ -1,17 +1,12 @@
 #!/usr/bin/env python3
 """`tools/dev release --check`: the amd64 artifacts in build/release, as their users run them. Needs root."""
 
-import pathlib
 import shutil
-import sys
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent / "operators"))
-from programs import apart
-
-# isort: split
-from artifacts import RELEASE, artifact, image_is_a_cluster
-from empty_root import command_in, new_root, three_members_roll_out
+from conformance.artifacts import RELEASE, artifact, image_is_a_cluster
+from conformance.operators.programs import apart
 from harness import COXSWAIN, SOURCE, contains, equal, main, run
+from harness.empty_root import command_in, new_root, three_members_roll_out
 
 DEBIAN = SOURCE / ".cache/debian-13"
 VERSION = run(COXSWAIN, "--version").split()[1]

@@ -3,13 +3,11 @@
 
 import json
 import os
-import pathlib
 import sys
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "integration"))
-from artifacts import RELEASE, artifact, image_is_a_cluster
-from empty_root import new_root
+from conformance.artifacts import RELEASE, artifact, image_is_a_cluster
 from harness import SOURCE, Cluster, contains, equal, eventually, main, run
+from harness.empty_root import new_root
 
 EMULATE = """mount -t binfmt_misc none /proc/sys/fs/binfmt_misc
 cat /usr/lib/binfmt.d/qemu-aarch64.conf >/proc/sys/fs/binfmt_misc/register

@@ -1,7 +1,7 @@
 """Random rules in the Common Expression Language for a schema: most of them fit its types."""
 import re
 
-from schemas import WORDS
+from conformance.schemas import WORDS
 
 RESERVED = {"in", "true", "false", "null", "namespace", "package", "for", "if", "else", "loop", "import", "var", "void", "while", "function", "return", "let", "const", "break",
             "continue", "as"}

@@ -16,10 +16,8 @@ import re
 import sys
 import urllib.parse
 
-from servers import LoneApi
-
-# isort: split
 from harness import COXSWAIN, SOURCE, eventually
+from harness.api_servers import LoneApi
 
 BYTES, ELEMENTS = 1_200_000, 150_000
 # Eight times the size takes 8 times as long, or 64. Below half a second, noise would decide.

@@ -3,7 +3,7 @@ import copy
 import json
 import urllib.parse
 
-from schemas import Schemas
+from conformance.schemas import Schemas
 
 OWN_OF_METADATA = ("uid", "resourceVersion", "creationTimestamp", "managedFields", "generation")
 TABLE = "application/json;as=Table;v=v1;g=meta.k8s.io"

@@ -13,15 +13,9 @@ import traceback
 from collections.abc import Iterator
 from unittest import mock
 
-ROOT = pathlib.Path(__file__).resolve().parents[2]
-sys.path.insert(0, str(ROOT / "tools/facts"))
-import changes
-import messages
-import modules
-import policy
-import tables
-import update
+from tools.facts import changes, messages, modules, policy, tables, update
 
+ROOT = pathlib.Path(__file__).resolve().parents[2]
 SAMPLE = (ROOT / "test/facts/sample_release.txt").read_text().replace("POLICY", policy.TESTDATA)
 # The sample has only these parts of a release.
 messages.PACKAGES = messages.PACKAGES[:1]
@@ -46,7 +40,7 @@ def run(
     facts: pathlib.Path, version: str, edits: dict[str, str], out: io.StringIO | None = None, dry: bool = False
 ) -> str:
     """Updates from the sample with these edits, and returns the report."""
-    with mock.patch("update.Release", lambda name: Sample(name, edits if name == version else {})):
+    with mock.patch.object(update, "Release", lambda name: Sample(name, edits if name == version else {})):
         with contextlib.redirect_stdout(out or io.StringIO()) as report:
             update.run(facts, version, dry)
     return report.getvalue()

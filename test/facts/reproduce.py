@@ -11,9 +11,7 @@ import shutil
 import sys
 import tempfile
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "tools/facts"))
-import tables
-import update
+from tools.facts import tables, update
 
 
 def main(copy: pathlib.Path) -> bool:

@@ -1,19 +1,15 @@
 """The servers that are compared, ours and upstream's, and how they are asked."""
-import copy
-import http.client
 import json
 import os
 import pathlib
 import re
-import ssl
 import sys
 import tempfile
 import urllib.parse
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "integration"))
-import upstream  # noqa: E402
-from harness import COXSWAIN, Cluster, equal, eventually, free_port, run  # noqa: E402
-from stores import Store, root, spawn  # noqa: E402
+from harness import COXSWAIN, Cluster, eventually, free_port, run, upstream
+from harness.api import Api, tls_context
+from harness.stores import Store, root, spawn
 
 # What each server makes up itself. That it is there is compared, what it is is not.
 OWN = {"uid", "resourceVersion", "creationTimestamp", "deletionTimestamp", "time", "lastTransitionTime", "lastPhaseTransitionTime", "lastUpdateTime", "timeAdded", "continue"}
@@ -42,41 +38,20 @@ def object_of(path):
     return plural, namespace, name
 
 
-class Api:
+class ComparedApi(Api):
     """A server. Requests are {"method", "path", "type", "accept", "body"}; in their text, $uid and $resourceVersion are those that this server last told of
     the object, and $continue is that of its last list."""
 
     def __init__(self, name, port, cluster):
         """`cluster`: its status, which tells the admin's certificate."""
+        super().__init__(f"127.0.0.1:{port}", tls_context(cluster["ca"], cluster["cert"], cluster["key"]))
         self.name, self.port, self.ca = name, port, cluster["ca"]
-        self.context = ssl.create_default_context(cafile=cluster["ca"])
-        self.context.load_cert_chain(cluster["cert"], cluster["key"])
-        self.connection = None
         self.seen = {}
         self.token = ""
 
-    def send(self, method, path, headers, body):
-        """(status, headers, body)"""
-        for last in (False, True):
-            try:
-                if self.connection is None:
-                    self.connection = http.client.HTTPSConnection("127.0.0.1", self.port, context=self.context, timeout=60)
-                self.connection.request(method, path, body, headers)
-                answer = self.connection.getresponse()
-                return answer.status, answer.headers, answer.read()
-            except (http.client.HTTPException, OSError) as e:
-                self.connection = None
-                if last:
-                    return 0, http.client.HTTPMessage(), f"no answer: {e}".encode()
-
-    def new_connection(self):
-        other = copy.copy(self)
-        other.connection = None
-        return other
-
     def without_certificate(self):
         other = self.new_connection()
-        other.context = ssl.create_default_context(cafile=self.ca)
+        other.context = tls_context(self.ca)
         return other
 
     def fill_in(self, text, path):
@@ -113,13 +88,6 @@ class Api:
     def get(self, path):
         return self.ask({"method": "GET", "path": path})
 
-    def expect(self, status, method, path, body=None, **headers):
-        """The answer as it is. Patches are merge patches; in the names of headers, _ is -."""
-        headers = {"Content-Type": "application/merge-patch+json" if method == "PATCH" else "application/json", **{k.replace("_", "-"): v for k, v in headers.items()}}
-        got, _, said = self.send(method, path, headers, body and json.dumps(body).encode())
-        equal(got, status, f"{method} {path}: {said}")
-        return json.loads(said or "null")
-
     def answers(self, path):
         return self.get(path)["status"] == 200
 
@@ -127,7 +95,7 @@ class Api:
 def api_of(cluster):
     """That of a cluster of ours."""
     told = cluster.status()
-    return Api("ours", int(told["members"][0]["api"].rsplit(":", 1)[1]), told)
+    return ComparedApi("ours", int(told["members"][0]["api"].rsplit(":", 1)[1]), told)
 
 
 def serves(definition):
@@ -152,7 +120,7 @@ def key_pair(path, subject):
     return path + ".crt", path + ".key"
 
 
-class LoneApi(Api):
+class LoneApi(ComparedApi):
     """A kube-apiserver without controllers, upstream's or ours by that name, on a store of its own."""
 
     def __init__(self, name, program, *more_flags):
@@ -188,7 +156,7 @@ def judged_api(*flags):
     return LoneApi("judged", upstream.program("kube-apiserver") if sys.argv[1:] == ["upstream"] else COXSWAIN, *flags)
 
 
-class CustomApi(Api):
+class CustomApi(ComparedApi):
     """Upstream's server of custom resources on `store`. It asks `cluster` who somebody is, and what namespaces there are."""
 
     def __init__(self, cluster, store):

@@ -7,14 +7,11 @@ import base64
 import json
 import os
 import pathlib
-import ssl
-import sys
 import urllib.request
 
-from harness import COXSWAIN, SOURCE, contains, equal, run, scratch
-
-sys.path.insert(0, str(SOURCE / "test/conformance"))
-from servers import LoneApi, key_pair
+from harness import COXSWAIN, contains, equal, run, scratch
+from harness.api import tls_context
+from harness.api_servers import LoneApi, key_pair
 
 PROGRAM = os.environ.get("KUBE_APISERVER", COXSWAIN)
 NS = "/api/v1/namespaces/default"
@@ -65,7 +62,8 @@ class ConfiguredApi(LoneApi):
     def configure(self, *flags):
         """Restarts it on the same data."""
         self.command = self.command_with(flags)
-        self.connection = self.guest.connection = None
+        self.close()
+        self.guest.close()
         self.process.terminate()
         equal(self.process.wait(60), 0, "the exit code after SIGTERM")
         self.start()
@@ -77,8 +75,7 @@ class ConfiguredApi(LoneApi):
 
     def with_certificate(self, pair):
         client = self.new_connection()
-        client.context = ssl.create_default_context(cafile=self.ca)
-        client.context.load_cert_chain(*pair)
+        client.context = tls_context(self.ca, *pair)
         return client
 
     def whoami(self, headers, client=None):

@@ -1,41 +1,32 @@
 """The cluster that is made to suffer: three masters, two load balancers that share an address, hollow nodes, and clients, each on a host of its own. Everything is
 made by the commands that docs/install.md and docs/high-availability.md name, with their defaults."""
+import functools
 import json
 import re
 import shutil
 import subprocess
 
-from api import FAILED, Api, Credentials
 from harness import COXCTL, COXSWAIN, Failure, eventually, run
-from hosts import DISKS, NETWORK, Host
-from slowness import SlowDisk
+from harness.api import FAILED, Credentials
+from harness.namespaces import DISKS, FLOATING, NETWORK, NamespaceHost
+from harness.slowness import SlowDisk
 
-FLOATING = f"{NETWORK}.9"
 LEASES = "/apis/coordination.k8s.io/v1/namespaces/kube-system/leases"
 BALANCERS = {"b1": 21, "b2": 22}
 DISK_MB = 768
 PROGRAMS = DISKS / "bin"
 
 
-class VipHost(Host):
-    def has_address(self):
-        return f" {FLOATING}/" in self.run("ip", "-4", "address", "show", "eth0")
+class Master(NamespaceHost):
+    """A control-plane node whose disk can be slow, and can be reverted."""
 
-
-class Master(VipHost):
     def __init__(self, name, number, fsyncs=None):
         super().__init__(name, number, DISK_MB)
-        self.dir, self.api, self.fsyncs = self.disk / "coxswain", None, fsyncs
+        self.program, self.fsyncs = PROGRAMS / "coxctl", fsyncs
 
     def coxctl(self, *args, **kw):
-        def call():
-            return self.run(PROGRAMS / "coxctl", *args, env={"COXSWAIN_HOST_DIR": str(self.dir)}, **kw)
+        call = functools.partial(super().coxctl, *args, **kw)
         return self.fsyncs.launch(call) if self.fsyncs else call()
-
-    def begin(self, *words):
-        out = self.coxctl(*words, timeout=90)
-        self.api = Api(Credentials(self.dir / "admin.kubeconfig"), f"{self.address}:6443", timeout=5)
-        return out
 
     def start_again(self):
         self.coxctl("start", timeout=90)
@@ -45,12 +36,12 @@ class Master(VipHost):
 
     def save_disk(self):
         """As a snapshot of a virtual machine does."""
-        self.send("STOP", "coxswain")
+        self.pkill("STOP", "coxswain")
         run("cp", "-a", "--sparse=always", self.dir / "state/data", self.disk / "saved")
-        self.send("CONT", "coxswain")
+        self.pkill("CONT", "coxswain")
 
     def revert_disk(self):
-        eventually(f"{self.name} has ended", lambda: not self.send("KILL", "coxswain"))
+        eventually(f"{self.name} has ended", lambda: not self.pkill("KILL", "coxswain"))
         shutil.rmtree(self.dir / "state/data")
         (self.disk / "saved").rename(self.dir / "state/data")
         self.start_again()
@@ -63,15 +54,8 @@ class Master(VipHost):
             raise Failure(text)
         return json.loads(text.splitlines()[0])["members"][0]
 
-    def is_ready(self):
-        """Asked from outside of the network that is cut: so are all questions below."""
-        try:
-            return self.api.ask("GET", "/readyz")[0] == 200
-        except FAILED:
-            return False
 
-
-class Balancer(VipHost):
+class Balancer(NamespaceHost):
     def __init__(self, name, number):
         super().__init__(name, number, 1)
 
@@ -85,14 +69,14 @@ class Balancer(VipHost):
     def start_again(self):
         """What does not run."""
         for program, command in self.commands.items():
-            if not self.send(0, program):
+            if not self.pkill(0, program):
                 with open(DISKS / f"{self.name}-{program}.log", "a") as log:
                     self.start(*command, stdout=log, stderr=log)
 
     def stop(self):
         """The address goes first."""
         for program in ("keepalived", "haproxy"):
-            self.send("TERM", program)
+            self.pkill("TERM", program)
 
 
 class Cluster:
@@ -105,29 +89,22 @@ class Cluster:
             shutil.copy(program, PROGRAMS)
         self.masters = [Master(f"m{i}", 10 + i, SlowDisk() if slow_disks else None) for i in (1, 2, 3)]
         self.balancers = self.masters if vip else [Balancer(name, number) for name, number in BALANCERS.items()]
-        self.nodes, self.clients = Host("nodes", 31), Host("clients", 41)
+        self.nodes, self.clients = NamespaceHost("nodes", 31), NamespaceHost("clients", 41)
         first, *rest = self.masters
         line = re.search(
             r"^coxctl (join .*)$",
-            first.begin("init", "--vip" if vip else "--api-address", FLOATING, *(f"--set={s}" for s in settings)),
+            first.create("init", "--vip" if vip else "--api-address", FLOATING, *(f"--set={s}" for s in settings)),
             re.M,
         ).group(1)
         for master in rest:
-            master.begin(*line.split())
+            master.create(*line.split())
         for balancer in [] if vip else self.balancers:
             balancer.begin(first, haproxy)
-        self.kubeconfig = first.dir / "admin.kubeconfig"
-        through = Api(Credentials(self.kubeconfig), timeout=2)
-        eventually("the API answers through the floating address", lambda: self._answers(through))
+        self.kubeconfig = first.kubeconfig
+        through = Credentials(self.kubeconfig).client(timeout=2)
+        eventually("the API answers through the floating address", through.is_ready)
         if nodes:
             self._start_nodes(nodes)
-
-    @staticmethod
-    def _answers(api):
-        try:
-            return api.ask("GET", "/readyz")[0] == 200
-        except FAILED:
-            return False
 
     def _start_nodes(self, count):
         user = Credentials(self.kubeconfig)
@@ -144,7 +121,7 @@ class Cluster:
         """Of the first master that answers."""
         for master in self.masters:
             try:
-                status, found = master.api.ask("GET", path)
+                status, found = master.api.request("GET", path)
                 if status == 200:
                     return found
             except FAILED:
@@ -178,5 +155,5 @@ class Cluster:
     def wait_healthy(self):
         """Until there is nothing left of a fault."""
         for master in self.masters:
-            eventually(f"{master.name} is ready", master.is_ready, 60)
+            eventually(f"{master.name} is ready", master.api.is_ready, 60)
         eventually("one load balancer has the address", lambda: [b.has_address() for b in self.balancers].count(True) == 1)

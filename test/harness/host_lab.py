@@ -12,13 +12,12 @@ from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from typing import Any
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "chaos"))
-import hosts
-from cluster import FLOATING, PROGRAMS, Master
-from harness import COXCTL, COXSWAIN, KUBECTL, Failure, Skip, eventually, kubectl, run
+from harness import COXCTL, COXSWAIN, KUBECTL, Failure, Skip, eventually, namespaces, run
+from harness.ha_cluster import PROGRAMS, Master
+from harness.namespaces import FLOATING
 
 VIP = f"{FLOATING}:6443"
-SHARED = hosts.DISKS
+SHARED = namespaces.DISKS
 # The same programs with another version. serve_installs() stands in for ssh and the package manager.
 NEXT_RELEASE, VERSION = SHARED / "next", run(COXSWAIN, "--version").split()[1]
 UPGRADE = (
@@ -33,15 +32,13 @@ class LabHost(Master):
         self.dropped: dict[str, str] = {}  # firewall rules, by what a cure must allow
         self.programs = SHARED / f"{self.name}.bin"
         self.programs.mkdir()
+        self.program, self.kubectl_flags = "coxctl", ["--request-timeout=5s"]
         self.env = {
             "COXSWAIN_HOST_DIR": str(self.dir),
             "HOME": str(self.disk),
             "PATH": f"{self.programs}:{PROGRAMS}:/usr/bin:/usr/sbin",
         }
         threading.Thread(target=self.serve_installs, daemon=True).start()
-
-    def coxctl(self, *args: object, **how: Any) -> Any:
-        return self.run("coxctl", *args, env=self.env, **how)
 
     def install(self, release: pathlib.Path) -> None:
         for name in "coxctl", "coxswain":
@@ -84,9 +81,6 @@ class LabHost(Master):
         print(f"# {self.name}: {command[:40]}: exit code {process.returncode}", output.splitlines()[-2:], flush=True)
         return process.returncode
 
-    def kubectl(self, *args: object, **how: Any) -> Any:
-        return kubectl("--request-timeout=5s", *args, config=str(self.dir / "admin.kubeconfig"), **how)
-
     def drop(self, what: str, rule: str | None) -> None:
         """Adds an inbound firewall rule, or removes it."""
         self.dropped = {name: text for name, text in (self.dropped | {what: rule}).items() if text}
@@ -100,8 +94,8 @@ class LabHost(Master):
         self.drop(f"TCP to {address}:{port}", f"ip saddr {source} ip daddr {address} tcp dport {port}")
 
     def isolate(self) -> None:
-        hosts.cut([self], nodes)
-        hosts.cut(nodes, [self])
+        namespaces.cut([self], nodes)
+        namespaces.cut(nodes, [self])
 
     def fill_disk(self) -> None:
         # It fails if the member has written meanwhile.
@@ -111,18 +105,15 @@ class LabHost(Master):
     def take_image(self) -> None:
         """Of all its files, as a snapshot of a virtual machine has them."""
         shutil.rmtree(SHARED / f"{self.name}.image", ignore_errors=True)
-        self.send("STOP", "coxswain")
+        self.pkill("STOP", "coxswain")
         run("cp", "-a", "--sparse=always", self.dir, SHARED / f"{self.name}.image")
-        self.send("CONT", "coxswain")
+        self.pkill("CONT", "coxswain")
 
     def revert_to_image(self) -> None:
         self.power_off()
         time.sleep(0.5)
         shutil.rmtree(self.dir)
         run("cp", "-a", SHARED / f"{self.name}.image", self.dir)
-
-    def join(self, other: "LabHost", *flags: str) -> None:
-        self.begin(*other.coxctl("token", "create", *flags).split()[1:])
 
     def diagnosis(self) -> dict[str, Any]:
         return json.loads(self.coxctl("doctor", "-o", "json", "--timeout=10s", check=False)[1])
@@ -134,7 +125,7 @@ nodes: list[LabHost] = []
 def isolate() -> None:
     """Restarts the program in its own namespaces, and creates the hosts."""
     try:
-        hosts.isolate()
+        namespaces.isolate()
     except Skip as reason:
         print(f"1..0 # SKIP {reason}")
         sys.exit()
@@ -150,7 +141,7 @@ def isolate() -> None:
 
 def start(*init_flags: object) -> None:
     """Replaces any earlier cluster."""
-    hosts.mend()
+    namespaces.mend()
     for node in nodes:
         node.install(PROGRAMS)
         if node.dir.exists():
@@ -159,21 +150,21 @@ def start(*init_flags: object) -> None:
             node.boot()
             node.dropped.clear()
             run("find", node.disk, "-mindepth", 1, "-delete")
-    nodes[0].begin("init", "--vip", FLOATING, "--set=shutdown-delay-duration: 0s", *init_flags)
+    nodes[0].create("init", "--vip", FLOATING, "--set=shutdown-delay-duration: 0s", *init_flags)
     for node in nodes[1:]:
         node.join(nodes[0])
 
 
 def follow(finding: dict[str, str], here: LabHost) -> bool:
     """Does what the cure says. Returns whether it has an instruction that a program can follow."""
-    cure, named = finding["cure"], hosts.Host.all
+    cure, named = finding["cure"], namespaces.NamespaceHost.all
     if match := re.search(r"Allow (VRRP|TCP to \S+)|(large packets)", cure):
         walls = [node for node in nodes if (match[1] or match[2]) in node.dropped]
         for node in walls:
             node.drop(match[1] or match[2], None)
         return bool(walls)
     if cure.startswith("Check the routes"):
-        hosts.mend()
+        namespaces.mend()
     elif cure.startswith(("Run coxctl start on each node", "Run coxctl start on the stopped nodes")):
         for node in nodes:
             node.boot()
@@ -185,7 +176,7 @@ def follow(finding: dict[str, str], here: LabHost) -> bool:
         members = here.coxctl("member", "list")
         node = next(node for node in nodes if node.address not in members)
         node.boot()
-        hosts.mend()
+        namespaces.mend()
         node.shell("coxctl leave --force")
         node.join(here)
     elif match := re.match(r"Run coxctl start there, or (.*) here", cure):
@@ -195,7 +186,7 @@ def follow(finding: dict[str, str], here: LabHost) -> bool:
             here.shell(match[1])
     elif match := re.match(r"Start the host (m\d), or repair the network", cure):
         named[match[1]].boot()
-        hosts.mend()
+        namespaces.mend()
     elif cure.startswith("Free some space"):
         (named[finding["subject"]].disk / "filler").unlink(missing_ok=True)
     elif match := re.search(r"Run coxctl leave --force on (m\d), and join it with coxctl token create (.*)\.", cure):

@@ -1,5 +1,5 @@
 """What the migration tests share: kubeadm's configuration, a load balancer, the commands of docs/migration.md, and a
-load that checks every acknowledged write. Hosts are namespaces (test/chaos)."""
+load that checks every acknowledged write. Hosts are namespaces (namespaces.py)."""
 
 import base64
 import concurrent.futures
@@ -19,9 +19,7 @@ import time
 
 import harness
 from harness import BUILD, SOURCE, Failure, Skip, contains, equal, eventually
-
-sys.path.insert(0, str(SOURCE / "test/chaos"))
-from hosts import DISKS, OWN, Host, isolate  # noqa: F401
+from harness.namespaces import DISKS, OWN, isolate
 
 PROGRAMS = SOURCE / ".cache/kubernetes/bin"
 KUBECONFIG = DISKS / "admin.conf"
@@ -62,7 +60,7 @@ def enter():
 
 
 def file_of(host, path):
-    return pathlib.Path(f"/proc/{host.pid}/root{path}")
+    return pathlib.Path(f"/proc/{host.init_pid}/root{path}")
 
 
 def start_balancer(nodes):

@@ -9,9 +9,11 @@ import threading
 import time
 
 from harness import Failure, Skip, run
+from harness.host import Host
 
 INSIDE = "COXSWAIN_CHAOS_INSIDE"
 NETWORK, OWN = "10.77.0", "10.77.0.1"
+FLOATING = f"{NETWORK}.9"
 DISKS = pathlib.Path("/mnt")
 NEEDED = {"unshare": "util-linux", "nsenter": "util-linux", "ip": "iproute2", "nft": "nftables", "haproxy": "haproxy", "keepalived": "keepalived", "pkill": "procps"}
 
@@ -50,17 +52,18 @@ def make_switch():
     }""")
 
 
-class Host:
+class NamespaceHost(Host):
     """`disk_mb`: the size of its disk, at /mnt/NAME, which outlives a loss of power; 0: it has none."""
     all = {}
 
     def __init__(self, name, number, disk_mb=0):
-        self.name, self.address, self.disk = name, f"{NETWORK}.{number}", DISKS / name
+        self.disk = DISKS / name
+        super().__init__(name, f"{NETWORK}.{number}", self.disk / "coxswain")
         if disk_mb:
             self.disk.mkdir()
             run("mount", "-t", "tmpfs", "-o", f"size={disk_mb}m", name, self.disk)
         self.power_on()
-        Host.all[name] = self
+        NamespaceHost.all[name] = self
 
     def power_on(self):
         # The first process takes in orphans, as an init does.
@@ -69,10 +72,10 @@ class Host:
                                        stdout=subprocess.PIPE, start_new_session=True)
         if self.holder.stdout.readline() != b"up\n":
             raise Failure(f"the host {self.name} does not start")
-        self.pid = int(pathlib.Path(f"/proc/{self.holder.pid}/task/{self.holder.pid}/children").read_text().split()[0])
+        self.init_pid = int(pathlib.Path(f"/proc/{self.holder.pid}/task/{self.holder.pid}/children").read_text().split()[0])
         # A host keeps its MAC address through a reboot.
         mac = "02:00:" + ":".join(f"{int(part):02x}" for part in self.address.split("."))
-        run("ip", "link", "add", "name", self.name, "type", "veth", "peer", "name", "eth0", "address", mac, "netns", self.pid)
+        run("ip", "link", "add", "name", self.name, "type", "veth", "peer", "name", "eth0", "address", mac, "netns", self.init_pid)
         run("ip", "link", "set", "dev", self.name, "master", "switch", "up")
         for command in (f"address add {self.address}/24 dev eth0", "link set eth0 up", "link set lo up", f"route add default via {OWN}"):
             self.run("ip", *command.split())
@@ -83,20 +86,28 @@ class Host:
         self.holder.kill()
         self.holder.wait()
 
-    def _inside(self, command):
-        return ["nsenter", "--target", str(self.pid), "--net", "--uts", "--mount", "--pid", "--", *map(str, command)]
-
-    def run(self, *command, **kw):
-        return run(*self._inside(command), **kw)
+    def inside(self, command):
+        return ["nsenter", "--target", str(self.init_pid), "--net", "--uts", "--mount", "--pid", "--", *map(str, command)]
 
     def start(self, *command, **kw):
-        """Of what is returned only the end is of interest: signals are for send()."""
-        return subprocess.Popen(self._inside(command), start_new_session=True, **kw)
+        """Of what is returned only the end is of interest: signals are for pkill()."""
+        return super().start(*command, start_new_session=True, **kw)
 
-    def send(self, what, program):
+    def pkill(self, what, program):
         """A signal to all processes of that name; whether there was one."""
         # Not zombies: nsenter stops along with its child, and then never reaps it.
         return self.run("pkill", f"-{what}", "--runstates", "R,S,D,T", "-x", program, check=False)[0] == 0
+
+    def has_address(self):
+        """Whether it holds the floating address."""
+        return f" {FLOATING}/" in self.run("ip", "-4", "address", "show", "eth0")
+
+    def use_default_paths(self):
+        """Gives it an /etc and a /var/lib of its own, on its disk, until it loses power."""
+        script = """cd "$1"; mkdir lib; cp -r /etc . 2>/dev/null || true; rm -rf etc/coxswain*
+                    mount --bind etc /etc; mount --bind lib /var/lib"""
+        self.run("sh", "-ec", script, "sh", self.disk)
+        self.dir, self.env = self.disk / "etc/coxswain", {}
 
 
 def _links(action, froms, tos):
@@ -127,4 +138,4 @@ def go_first():
 
 
 def others(host):
-    return [h for h in Host.all.values() if h is not host]
+    return [h for h in NamespaceHost.all.values() if h is not host]

@@ -1,4 +1,4 @@
-"""Slow disks and links for unmodified programs on the hosts of hosts.py. Needs neither netem nor FUSE."""
+"""Slow disks and links for unmodified programs on the hosts of namespaces.py. Needs neither netem nor FUSE."""
 
 import contextlib
 import ctypes
@@ -16,7 +16,7 @@ from concurrent.futures import ThreadPoolExecutor
 from typing import TypeVar
 
 from harness import Skip, run
-from hosts import Host
+from harness.namespaces import NamespaceHost
 
 T = TypeVar("T")
 LIBC = ctypes.CDLL(None, use_errno=True)
@@ -76,7 +76,7 @@ def slow_disks(disks: Iterable[SlowDisk], seconds: float) -> Iterator[None]:
         yield
 
 
-def _tap(host: Host) -> socket.socket:
+def _tap(host: NamespaceHost) -> socket.socket:
     sol_packet, vnet_header, ignore_outgoing, all_protocols = 263, 15, 23, 3
     tap = socket.socket(socket.AF_PACKET, socket.SOCK_RAW, 0)
     tap.setsockopt(sol_packet, vnet_header, 1)  # keeps the checksum and segmentation offloads
@@ -108,7 +108,9 @@ def _relay(routes: dict[tuple[socket.socket, bytes], socket.socket], delay: floa
 
 
 @contextlib.contextmanager
-def slow_links(pairs: Iterable[tuple[Host, Host]], round_trip: float = 0, mbit: float = float("inf")) -> Iterator[None]:
+def slow_links(
+    pairs: Iterable[tuple[NamespaceHost, NamespaceHost]], round_trip: float = 0, mbit: float = float("inf")
+) -> Iterator[None]:
     """Meanwhile, a thread instead of the switch carries the packets between the own addresses of each pair.
 
     Each direction has `mbit` Mbit/s and a buffer of 50 ms. The hosts must keep their power, and cannot be cut off.

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Upstream's programs, which judge ours: built from their Go modules into .cache/upstream/ when they are first asked for. `upstream.py NAME…` builds some."""
+"""Upstream's programs, which judge ours: built from their Go modules into .cache/upstream/ when they are first asked for. `tools/dev python test/harness/upstream.py NAME…` builds some."""
 import json
 import os
 import pathlib

@@ -1,10 +1,10 @@
 #!/usr/bin/env python3
 """--admission-control-config-file, the optional plugins, and other kube-apiserver flags that installers set."""
 
-from configured_api import NS, ConfiguredApi, bearer, certificate, config, write
 from harness import COXSWAIN, contains, equal, eventually, main
-from https_server import Json, serve
-from stores import Store, spawn
+from harness.configured_api import NS, ConfiguredApi, bearer, certificate, config, write
+from harness.https_server import Json, serve
+from harness.stores import Store, spawn
 
 CLIENT = certificate("client")
 SECURITY = config("PodSecurityConfiguration", "pod-security.admission.config.k8s.io/v1alpha1")

@@ -8,9 +8,9 @@ import base64
 import contextlib
 import json
 
-from configured_api import NS, PROGRAM, ConfiguredApi
 from harness import COXSWAIN, Skip, contains, equal, eventually, main
-from https_server import Json, serve
+from harness.configured_api import NS, PROGRAM, ConfiguredApi
+from harness.https_server import Json, serve
 
 ADMISSION = "/apis/admissionregistration.k8s.io/v1"
 CRDS = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions"

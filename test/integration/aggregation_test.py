@@ -10,7 +10,7 @@ import threading
 import time
 
 from harness import SOURCE, Cluster, Skip, contains, equal, eventually, free_port, main, run, scratch
-from https_server import Json
+from harness.https_server import Json
 
 METRICS_SERVER = SOURCE / ".cache/metrics-server/metrics-server"
 c = Cluster("--members", "3", "--haproxy", "--hollow-nodes", "2")

@@ -5,12 +5,9 @@ import gzip
 import json
 import os
 import re
-import sys
 
 from harness import SOURCE, Cluster, Failure, equal, eventually, main, run
-
-sys.path.insert(0, str(SOURCE / "test/conformance"))
-from servers import api_of  # noqa: E402
+from harness.api_servers import api_of
 
 c = Cluster("--members", "1")
 STATUS = c.status()

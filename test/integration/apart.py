@@ -2,8 +2,7 @@
 import json
 import urllib.request
 
-import stores
-from harness import COXSWAIN, eventually, free_port, kubectl
+from harness import COXSWAIN, eventually, free_port, kubectl, stores
 
 
 class Apart:

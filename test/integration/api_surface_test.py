@@ -10,8 +10,8 @@ import json
 import pathlib
 import socket
 
-from configured_api import NS, RBAC, ConfiguredApi, certificate
 from harness import SOURCE, contains, equal, eventually, main, run
+from harness.configured_api import NS, RBAC, ConfiguredApi, certificate
 
 api = ConfiguredApi("surface")
 MAPS = NS + "/configmaps"

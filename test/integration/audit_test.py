@@ -3,14 +3,12 @@
 import base64
 import json
 import pathlib
-import ssl
 import sys
 import uuid
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "conformance"))
-from harness import Skip, contains, equal, eventually, main, run, scratch  # noqa: E402
-from https_server import Json, serve  # noqa: E402
-from servers import judged_api  # noqa: E402
+from harness import Skip, contains, equal, eventually, main, run, scratch
+from harness.api_servers import judged_api
+from harness.https_server import Json, serve
 
 HEAD = "apiVersion: audit.k8s.io/v1\nkind: Policy\n"
 POLICY = HEAD + """
@@ -88,10 +86,7 @@ def refusals_and_watches_are_told():
     equal((last["user"]["username"], last["impersonatedUser"]["username"], last["responseStatus"]["reason"]), ("admin", "jane", "Forbidden"))
     equal(last["annotations"]["authorization.k8s.io/decision"], "forbid")
     equal([e["stage"] for e in events(200, "GET", DEFAULT + "/pods?watch=1&timeoutSeconds=1")], ["RequestReceived", "ResponseStarted", "ResponseComplete"])
-    own, api.connection = api.context, None
-    api.context = ssl.create_default_context(cadata=own.get_ca_certs(True)[0])
-    _, headers, _ = api.send("GET", MAPS, {"Authorization": "Bearer wrong", "User-Agent": b"\xff\""}, None)
-    api.context, api.connection = own, None
+    _, headers, _ = api.without_certificate().send("GET", MAPS, {"Authorization": "Bearer wrong", "User-Agent": b"\xff\""}, None)
     (stranger,) = eventually("it is logged", lambda: written(headers["Audit-Id"]))
     equal((stranger["stage"], stranger["user"], stranger["responseStatus"]["code"], stranger["userAgent"]), ("ResponseStarted", {}, 401, '\ufffd"'))
 

@@ -1,12 +1,8 @@
 #!/usr/bin/env python3
 """Replays the authorization matrix against kube-apiserver's recorded outcomes (tools/dev conformance authorization)."""
 
-import sys
-
-from harness import SOURCE, equal, main
-
-sys.path.insert(0, str(SOURCE / "test/conformance"))
-import authorization
+from conformance import authorization
+from harness import equal, main
 
 
 def every_identity_gets_the_same_outcomes_as_upstream():

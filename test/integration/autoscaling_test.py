@@ -6,7 +6,7 @@ import time
 import urllib.parse
 
 from harness import Cluster, equal, eventually, main
-from https_server import Json, serve
+from harness.https_server import Json, serve
 
 USE = {"cpu": "10m", "queue": "0"}  # of each pod; of all
 

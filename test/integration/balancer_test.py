@@ -8,9 +8,9 @@ import subprocess
 import sys
 
 from harness import HAPROXY_USER, contains, equal, eventually, free_port, main, run
-from host_cluster import API_PORT, ROOT, Node, replaced, start
+from harness.loopback import API_PORT, ROOT, LoopbackHost, replaced, start
 
-a, b = Node("a", 11), Node("b", 12)
+a, b = LoopbackHost("a", 11), LoopbackHost("b", 12)
 PORT, ENDPOINT = free_port(), f"127.0.0.10:{free_port()}"
 BALANCER, CLIENT = "127.0.0.10", "127.0.0.77"
 FILE, KUBECONFIG, SPEC = ROOT / "haproxy.cfg", ROOT / "balancer.kubeconfig", ROOT / "spec.yaml"

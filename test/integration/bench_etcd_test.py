@@ -6,8 +6,7 @@ import re
 import shlex
 import subprocess
 
-import stores
-from harness import COXCTL, contains, equal, eventually, main, run
+from harness import COXCTL, contains, equal, eventually, main, run, stores
 
 etcd, store = stores.Etcd("etcd").start(), stores.Store("store").start()
 etcd.ready()

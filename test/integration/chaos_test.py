@@ -5,12 +5,13 @@ import subprocess
 import sys
 import types
 
+from chaos import bounds, faults
 from harness import SOURCE, Failure, Skip, equal, main
 
 
 def nothing_is_lost_and_the_address_moves():
     out = SOURCE / "build/chaos-test"
-    command = [sys.executable, SOURCE / "test/chaos/chaos.py", "--seed", 1, "--clients", 4, "--out", out, "--ignore-waits",
+    command = [sys.executable, SOURCE / "test/chaos/run.py", "--seed", 1, "--clients", 4, "--out", out, "--ignore-waits",
                "--faults", "balancer:power,leader:kill,controllers:restart"]
     done = subprocess.run([str(c) for c in command], capture_output=True, text=True)
     if done.returncode == 77:
@@ -22,9 +23,6 @@ def nothing_is_lost_and_the_address_moves():
 
 
 def each_fault_has_a_bound_that_a_starved_client_exceeds():
-    sys.path.insert(0, str(SOURCE / "test/chaos"))
-    import bounds
-    import faults
     rows = [bounds.Row(role, name, "m1", 10, 20, 60, 0) for name, fault in faults.ALL.items() for role in fault.roles]
     for last_response, too_long in (60, 0), (12, len(rows)):
         responses = [{"returned_us": tenth * 100_000} for tenth in range(last_response * 10)]

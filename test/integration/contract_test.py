@@ -6,7 +6,7 @@ import re
 import subprocess
 
 from harness import BUILD, Failure, main
-from stores import Etcd, Store, start_cluster
+from harness.stores import Etcd, Store, start_cluster
 
 CONTRACT = str(BUILD / "test/contract/contract_test")
 

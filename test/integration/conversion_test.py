@@ -5,7 +5,7 @@ import os
 import subprocess
 
 from harness import KUBECTL, Cluster, contains, equal, eventually, kubectl_env, main
-from https_server import Json, serve
+from harness.https_server import Json, serve
 
 c = Cluster("--members", "1")
 asked = []  # (desired version, number of objects), as they came

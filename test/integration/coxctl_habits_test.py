@@ -17,7 +17,7 @@ from collections.abc import Iterator
 import yaml
 
 from harness import COXCTL, SOURCE, Failure, Skip, contains, equal, eventually, free_port, kubectl, main, run
-from stores import Etcd, Store, root
+from harness.stores import Etcd, Store, root
 from terminals import on_terminal
 
 store = Store("store", "--bcrypt-cost", "4")

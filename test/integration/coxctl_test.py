@@ -15,7 +15,7 @@ import tarfile
 from collections.abc import Iterator
 
 from harness import COXCTL, KUBECTL, SOURCE, Cluster, contains, equal, eventually, grpc, kubectl, kubectl_env, main, run
-from stores import Store
+from harness.stores import Store
 from terminals import on_terminal
 
 cluster = Cluster("--hollow-nodes", "1")

@@ -11,7 +11,7 @@ import resource
 import signal
 
 from harness import COXSWAIN, contains, equal, eventually, free_port, main, run
-from stores import Store, root, spawn
+from harness.stores import Store, root, spawn
 
 MAPS = "/api/v1/namespaces/default/configmaps"
 REQUEST = f"serving system:insecure at 127.0.0.1: GET {MAPS}/poison"

@@ -6,7 +6,7 @@ import pathlib
 import time
 
 from harness import Cluster, contains, equal, eventually, main
-from https_server import Json, serve
+from harness.https_server import Json, serve
 
 GROUP = "rules.example.com"
 ANNOTATION = "coxswain/has-deletable-resources"

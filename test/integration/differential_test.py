@@ -10,7 +10,7 @@ import urllib.error
 import urllib.request
 
 from harness import BUILD, Failure, Skip, equal, main
-from stores import Etcd, Store, start_cluster
+from harness.stores import Etcd, Store, start_cluster
 
 DIFFERENTIAL = str(BUILD / "test/contract/differential_test")
 

@@ -5,7 +5,6 @@ import difflib
 import os
 import pathlib
 import re
-import sys
 
 from harness import (
     BUILD,
@@ -18,17 +17,14 @@ from harness import (
     equal,
     kubectl_env,
     main,
+    namespaces,
     run,
     scratch,
 )
-
-sys.path += [str(SOURCE / "tools"), str(SOURCE / "test/chaos")]
-import generate_reference as reference
-
-import hosts
+from tools import generate_reference as reference
 
 try:
-    hosts.isolate()
+    namespaces.isolate()
     no_hosts = None
 except Skip as reason:
     no_hosts = reason
@@ -78,11 +74,8 @@ def the_simulation_example_runs():
 
 
 def new_host(number):
-    """A host with its own /etc and /var/lib, so that the default paths can be used."""
-    host = hosts.Host(f"cp{number}", 10 + number, disk_mb=512)
-    script = """cd "$1"; mkdir lib; cp -r /etc . 2>/dev/null || true; rm -rf etc/coxswain
-                mount --bind etc /etc; mount --bind lib /var/lib"""
-    host.run("sh", "-ec", script, "sh", host.disk)
+    host = namespaces.NamespaceHost(f"cp{number}", 10 + number, disk_mb=512)
+    host.use_default_paths()
     return host
 
 

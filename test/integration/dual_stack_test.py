@@ -11,8 +11,8 @@ import json
 import re
 import time
 
-from configured_api import NS, PROGRAM, ConfiguredApi
 from harness import COXSWAIN, SOURCE, Skip, contains, equal, eventually, main
+from harness.configured_api import NS, PROGRAM, ConfiguredApi
 
 SERVICES = NS + "/services"
 NETWORKING = "/apis/networking.k8s.io/v1"

@@ -11,9 +11,9 @@ import threading
 import time
 import unittest.mock
 
-from configured_api import NS, ConfiguredApi, bearer, certificate, config, kubeconfig, write
 from harness import contains, equal, eventually, free_port, main, scratch
-from https_server import Json, serve
+from harness.configured_api import NS, ConfiguredApi, bearer, certificate, config, kubeconfig, write
+from harness.https_server import Json, serve
 from konnectivity import konnectivity
 
 LOG = os.urandom(12 << 20)

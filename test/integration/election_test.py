@@ -5,8 +5,7 @@ import json
 import pathlib
 from typing import Any
 
-import stores
-from harness import COXSWAIN, Cluster, equal, eventually, free_port, kubectl, main
+from harness import COXSWAIN, Cluster, equal, eventually, free_port, kubectl, main, stores
 
 ROLES = {"controllers": "kube-controller-manager", "scheduler": "kube-scheduler"}
 

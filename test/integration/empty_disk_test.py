@@ -1,7 +1,6 @@
 #!/usr/bin/env python3
 """No empty, partial or foreign data directory splits a cluster, and a member whose data differs repairs itself."""
 
-import base64
 import contextlib
 import http.client
 import itertools
@@ -9,46 +8,24 @@ import json
 import pathlib
 import re
 import shutil
-import ssl
 import threading
 import urllib.parse
 
-from harness import COXCTL, contains, equal, eventually, free_port, kubectl, main, run
-from stores import Etcd, Store, coxctl, endpoints, hashes, initial_cluster, root, wait_for_voters
+from harness import contains, equal, eventually, main
+from harness.api import Credentials
+from harness.loopback import API_PORT, PEER_PORT, LoopbackHost
+from harness.stores import Etcd, Store, coxctl, endpoints, hashes, initial_cluster, root, wait_for_voters
 
-PORTS = [word for name in ("api", "client", "peer") for word in (f"--{name}-port", free_port())]
+
+def new_host(name, number):
+    host = LoopbackHost(name, number)
+    host.kubectl_flags = ["--request-timeout=5s"]
+    return host
 
 
-class Host:
-    def __init__(self, name, number):
-        self.name, self.address, self.dir = name, f"127.0.0.{number}", pathlib.Path(root, name)
-        self.data = self.dir / "state/data"
-
-    def coxctl(self, *args, **kw):
-        return run(COXCTL, *args, env={"COXSWAIN_HOST_DIR": str(self.dir)}, **kw)
-
-    def set_up(self, *words):
-        return self.coxctl(*words, "--name", self.name, "--address", self.address, *PORTS)
-
-    def kubectl(self, *args, **kw):
-        return kubectl("--request-timeout=5s", *args, config=str(self.dir / "admin.kubeconfig"), **kw)
-
-    def status_of(self, method, path, content_type, body):
-        found = re.findall(r"client-\w+-data: (\S+)", (self.dir / "admin.kubeconfig").read_text())
-        identity = pathlib.Path(root, self.name + ".pem")
-        identity.write_bytes(b"".join(map(base64.b64decode, found)))
-        tls = ssl.create_default_context(cafile=self.dir / "ca.crt")
-        tls.load_cert_chain(identity)
-        with contextlib.closing(http.client.HTTPSConnection(self.address, PORTS[1], context=tls, timeout=10)) as api:
-            api.request(method, path, body, {"Content-Type": content_type, "Accept": "application/yaml"})
-            return api.getresponse().status
-
-    def lose_disk(self):
-        self.coxctl("stop")
-        shutil.rmtree(self.data)
-
-    def log(self):
-        return (self.dir / "state/log").read_text()
+def status_of(host, method, path, content_type, body):
+    with contextlib.closing(Credentials(host.kubeconfig).client(f"{host.address}:{API_PORT}", timeout=10)) as api:
+        return api.exchange(method, path, {"Content-Type": content_type, "Accept": "application/yaml"}, body)[0]
 
 
 def oversized_requests():
@@ -72,25 +49,26 @@ def oversized_requests():
 
 
 def a_single_node_without_its_data_stops():
-    host = Host("single", 21)
+    host = new_host("single", 21)
     try:
-        host.set_up("init", "--set", "shutdown-delay-duration: 0s")
+        host.create("init", "--set", "shutdown-delay-duration: 0s")
         host.coxctl("stop")
         # As earlier releases wrote it.
         with (host.dir / "config.yaml").open("a") as config:
-            config.write(f"initial-cluster: single=https://{host.address}:{PORTS[-1]}\n")
-        kept = host.data.rename(host.dir / "unmounted")
+            config.write(f"initial-cluster: single=https://{host.address}:{PEER_PORT}\n")
+        data = host.state / "data"
+        kept = data.rename(host.dir / "unmounted")
         contains(host.coxctl("start", check=False)[1], "is empty, and this node knows no other member")
         (host.dir / "peers").unlink()
         contains(host.coxctl("start", check=False)[1], "is empty, and this node knows no other member")
-        kept.replace(host.data)
+        kept.replace(data)
         host.coxctl("start")
     finally:
         host.coxctl("stop", check=False)
 
 
 def each_host_in_turn_loses_its_disk_and_no_write_is_lost():
-    hosts = [Host(f"host{i}", 10 + i) for i in (1, 2, 3)]
+    hosts = [new_host(f"host{i}", 10 + i) for i in (1, 2, 3)]
     acknowledged, done = set(), threading.Event()
 
     def write():
@@ -107,27 +85,28 @@ def each_host_in_turn_loses_its_disk_and_no_write_is_lost():
             if done.wait(0.1):
                 return
             with contextlib.suppress(OSError, http.client.HTTPException):
-                if host.status_of(*request) == status:
+                if status_of(host, *request) == status:
                     rejected.add(i)
 
     writer = threading.Thread(target=write)
     try:
-        told = hosts[0].set_up("init", "--set", "shutdown-delay-duration: 0s")
+        told = hosts[0].create("init", "--set", "shutdown-delay-duration: 0s")
         for host in hosts[1:]:
-            host.set_up(*re.search(r"^coxctl (join .*)$", told, re.M).group(1).split())
+            host.create(*re.search(r"^coxctl (join .*)$", told, re.M).group(1).split())
         writer.start()
         threading.Thread(target=send_oversized).start()
         for host in hosts:
             before = len(acknowledged)
             eventually("writes", lambda before=before: len(acknowledged) > before + 3)
-            host.lose_disk()
+            host.coxctl("stop")
+            shutil.rmtree(host.state / "data")
             host.coxctl("start")
-            eventually("the repair", lambda host=host: "repair complete" in host.log())
+            eventually("the repair", lambda host=host: "repair complete" in host.read("state/log"))
         eventually("each oversized request is rejected", lambda: len(rejected) == len(requests))
         done.set()
         writer.join()
         for host in hosts:
-            equal(" crash: " in host.log(), False, host.name)
+            equal(" crash: " in host.read("state/log"), False, host.name)
             equal(acknowledged - set(host.kubectl("get", "configmaps", "-o", "name").split()), set(), host.name)
         equal(hosts[0].coxctl("alarm", "list"), "")
     finally:

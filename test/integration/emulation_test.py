@@ -9,9 +9,9 @@ import pathlib
 import shutil
 import urllib.parse
 
-from configured_api import NS, RBAC, ConfiguredApi
 from harness import COXSWAIN, contains, equal, eventually, main, scratch
-from host_cluster import ROOT, Node, replaced, start
+from harness.configured_api import NS, RBAC, ConfiguredApi
+from harness.loopback import ROOT, LoopbackHost, replaced, start
 
 api = ConfiguredApi("emulation", "--emulated-version=1.34")
 CONTAINER = {"name": "a", "image": "a"}
@@ -258,7 +258,7 @@ def an_envtest_archive_names_its_release():
 
 
 def only_coxctl_upgrade_changes_the_version_of_a_cluster():
-    node, file = Node("a", 11), ROOT / "spec.yaml"
+    node, file = LoopbackHost("a", 11), ROOT / "spec.yaml"
     start([node], "--set=emulated-version: 1.35")
     old_node = {"apiVersion": "v1", "kind": "Node", "status": {"nodeInfo": {"kubeletVersion": "v1.32.9"}}}
     for one in old_node, {"apiVersion": "apps/v1", "kind": "Deployment", "spec": workload(**OCTAL)}:

@@ -7,12 +7,11 @@ import json
 import os
 import pathlib
 import re
-import urllib.error
-import urllib.request
 
 from fake_kms import FakeKms
-from harness import COXSWAIN, Failure, contains, equal, eventually, free_port, main, run
-from stores import Store, root, spawn
+from harness import COXSWAIN, contains, equal, eventually, free_port, main, run
+from harness.api import JSON, Api, encode
+from harness.stores import Store, root, spawn
 
 SECRETS = "/api/v1/namespaces/default/secrets"
 MAPS = "/api/v1/namespaces/default/configmaps"
@@ -25,9 +24,10 @@ def aes(*names):
     return {"aesgcm": {"keys": [{"name": n, "secret": base64.b64encode(n.encode() * 16).decode()} for n in names]}}
 
 
-class Api:
+class Server:
     def __init__(self, name):
         self.name, self.port, self.process = name, free_port(), None
+        self.api = Api(f"127.0.0.1:{self.port}", None, timeout=30)
         self.file = pathlib.Path(root, name + ".yaml")
         self.command = [COXSWAIN, "apiserver", "--insecure", "--store", store.client, "--api-workers", 3]
         self.command += ["--listen-api", f"127.0.0.1:{self.port}", "--encryption-provider-config", self.file]
@@ -57,21 +57,15 @@ class Api:
         return pathlib.Path(root, self.name + ".log").read_text()
 
     def send(self, method, path, body=None):
-        url, data = f"http://127.0.0.1:{self.port}{path}", body and json.dumps(body).encode()
-        request = urllib.request.Request(url, data, {"Content-Type": "application/json"}, method=method)
-        try:
-            with urllib.request.urlopen(request, timeout=30) as response:
-                return response.status, response.read().decode()
-        except urllib.error.HTTPError as e:
-            return e.code, e.read().decode()
-        except OSError as e:
-            raise Failure(str(e)) from e
+        """On a new connection, so that the requests reach all workers."""
+        status, _, text = self.api.new_connection().send(method, path, {"Content-Type": JSON}, encode(body))
+        return status, text.decode()
 
     def watch(self, path):
         """Returns a function that gives the type of the next event."""
         version = json.loads(self.send("GET", "/api/v1/namespaces")[1])["metadata"]["resourceVersion"]
-        url = f"http://127.0.0.1:{self.port}{path}?watch=1&resourceVersion={version}"
-        response = urllib.request.urlopen(url, timeout=30)
+        response = self.api.stream(f"{path}?watch=1&resourceVersion={version}")
+        equal(response.status, 200, path)
         return lambda: json.loads(response.readline())["type"]
 
     def create(self, name):
@@ -86,7 +80,7 @@ class Api:
         return after["metadata"]["resourceVersion"] != before["metadata"]["resourceVersion"]
 
 
-a, b = Api("a"), Api("b")
+a, b = Server("a"), Server("b")
 
 
 def stored(key):

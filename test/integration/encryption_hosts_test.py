@@ -2,71 +2,50 @@
 """coxctl secrets on control-plane nodes. With COXSWAIN_OLD, the directory of an earlier release's programs, it also
 checks that they are kept away from encrypted data."""
 
-import atexit
 import base64
-import contextlib
 import json
 import os
-import pathlib
 import re
-import signal
 import subprocess
 
-from harness import COXCTL, Skip, contains, equal, eventually, free_port, kubectl, main, run, scratch
+from harness import COXCTL, Skip, contains, equal, eventually, main, run
+from harness.loopback import CLIENT_PORT, ROOT, LoopbackHost
 
-root = pathlib.Path(scratch())
-PORTS = ("--api-port", free_port(), "--client-port", free_port(), "--peer-port", free_port())
 OLD = os.environ.get("COXSWAIN_OLD", "")
 names = []
 
 
-class Host:
-    def __init__(self, name, number):
-        self.dir = root / name
-        self.where = ("--name", name, "--address", f"127.0.0.{number}", *PORTS)
-        atexit.register(self.signal, signal.SIGKILL)
-
-    def coxctl(self, *args, program=COXCTL, **how):
-        return run(program, *args, env={"COXSWAIN_HOST_DIR": str(self.dir)}, timeout=90, **how)
-
-    def kubectl(self, *args, **how):
-        return kubectl(*args, config=str(self.dir / "admin.kubeconfig"), **how)
-
-    def signal(self, number):
-        with contextlib.suppress(OSError):
-            os.kill(int((self.dir / "state/pid").read_text()), number)
-
-    def create(self, *new):
-        items = [
-            {"apiVersion": "v1", "kind": "Secret", "metadata": {"name": n}, "stringData": {"k": "canary-" + n}}
-            for n in new
-        ]
-        self.kubectl("create", "--validate=false", "-f", "-", stdin="".join(map(json.dumps, items)))
-        names.extend(new)
-
-    def check_secrets(self):
-        items = json.loads(self.kubectl("get", "secrets", "-o", "json"))["items"]
-        got = {item["metadata"]["name"]: base64.b64decode(item["data"]["k"]).decode() for item in items}
-        equal(got, {name: "canary-" + name for name in names})
-
-    def status(self):
-        return json.loads(self.coxctl("secrets", "status", "-o", "json"))
-
-    def check_all_use_the_current_key(self):
-        status = self.status()
-        equal(status["secrets"], {"secretbox:" + status["key"]: len(names)})
-
-    def snapshot(self):
-        file = root / "snapshot.db"
-        file.unlink(missing_ok=True)
-        self.coxctl("snapshot", "save", file)
-        return file.read_bytes()
-
-    def join(self, other, *kind, **how):
-        return self.coxctl(*other.coxctl("token", "create", *kind).split()[1:], *self.where, **how)
+def create_secrets(host, *new):
+    items = [
+        {"apiVersion": "v1", "kind": "Secret", "metadata": {"name": n}, "stringData": {"k": "canary-" + n}} for n in new
+    ]
+    host.kubectl("create", "--validate=false", "-f", "-", stdin="".join(map(json.dumps, items)))
+    names.extend(new)
 
 
-a, b, c, d = (Host(name, 21 + i) for i, name in enumerate("abcd"))
+def check_secrets(host):
+    items = json.loads(host.kubectl("get", "secrets", "-o", "json"))["items"]
+    got = {item["metadata"]["name"]: base64.b64decode(item["data"]["k"]).decode() for item in items}
+    equal(got, {name: "canary-" + name for name in names})
+
+
+def status_of(host):
+    return json.loads(host.coxctl("secrets", "status", "-o", "json"))
+
+
+def check_all_use_the_current_key(host):
+    status = status_of(host)
+    equal(status["secrets"], {"secretbox:" + status["key"]: len(names)})
+
+
+def snapshot_of(host):
+    file = ROOT / "snapshot.db"
+    file.unlink(missing_ok=True)
+    host.coxctl("snapshot", "save", file)
+    return file.read_bytes()
+
+
+a, b, c, d = (LoopbackHost(name, 21 + i) for i, name in enumerate("abcd"))
 
 
 def check_no_plaintext(snapshot):
@@ -75,15 +54,15 @@ def check_no_plaintext(snapshot):
 
 def a_new_cluster_never_stores_plaintext():
     a.coxctl("init", *a.where, "--masters", 1, "--set", "shutdown-delay-duration: 0s")
-    a.create(*(f"s{i}" for i in range(70)))
-    check_no_plaintext(a.snapshot())
-    a.check_all_use_the_current_key()
-    contains(a.coxctl("secrets", "export"), "name: " + a.status()["key"])
+    create_secrets(a, *(f"s{i}" for i in range(70)))
+    check_no_plaintext(snapshot_of(a))
+    check_all_use_the_current_key(a)
+    contains(a.coxctl("secrets", "export"), "name: " + status_of(a)["key"])
     b.join(a, "--standby")
 
 
 def restart_and_join_check_every_file_before_they_change_anything():
-    first, second = Host("e", 25), Host("f", 26)
+    first, second = LoopbackHost("e", 25), LoopbackHost("f", 26)
     secret = base64.b64encode(os.urandom(32)).decode()
     rule = {"resources": ["configmaps"], "providers": [{"aesgcm": {"keys": [{"name": "t10:00", "secret": secret}]}}]}
     files = {
@@ -92,8 +71,8 @@ def restart_and_join_check_every_file_before_they_change_anything():
         "trusted-ca-file": (a.dir / "ca.crt").read_text(),
     }
     for flag, text in files.items():
-        (root / flag).write_text(text)
-    settings = [*(f"{flag}: {root / flag}" for flag in files), "shutdown-delay-duration: 0s"]
+        (ROOT / flag).write_text(text)
+    settings = [*(f"{flag}: {ROOT / flag}" for flag in files), "shutdown-delay-duration: 0s"]
     first.coxctl("init", *first.where, "--masters", 1, *(word for line in settings for word in ("--set", line)))
     pid = (first.dir / "state/pid").read_text()
     for flag, old, new, reason in (
@@ -103,42 +82,42 @@ def restart_and_join_check_every_file_before_they_change_anything():
         ("token-auth-file", ",", ";", "token-auth-file"),
         ("trusted-ca-file", "CERTIFICATE", "TEXT", "trusted-ca-file"),
     ):
-        (root / flag).write_text(files[flag].replace(old, new))
+        (ROOT / flag).write_text(files[flag].replace(old, new))
         contains(first.coxctl("restart", check=False)[1], reason)
-        (root / flag).write_text(files[flag])
+        (ROOT / flag).write_text(files[flag])
     config = (first.dir / "config.yaml").read_text()
-    (root / "audit.yaml").write_text("{apiVersion: audit.k8s.io/v1, kind: Policy, rules: [{level: Metadata}]}")
-    for path, reason in ((root, "Is a directory"), (root / "audit.yaml/log", "Not a directory")):
+    (ROOT / "audit.yaml").write_text("{apiVersion: audit.k8s.io/v1, kind: Policy, rules: [{level: Metadata}]}")
+    for path, reason in ((ROOT, "Is a directory"), (ROOT / "audit.yaml/log", "Not a directory")):
         (first.dir / "config.yaml").write_text(
-            f"{config}audit-policy-file: {root}/audit.yaml\naudit-log-path: {path}\n"
+            f"{config}audit-policy-file: {ROOT}/audit.yaml\naudit-log-path: {path}\n"
         )
         contains(first.coxctl("restart", check=False)[1], reason)
     (first.dir / "config.yaml").write_text(config)
     equal((first.dir / "state/pid").read_text(), pid)
     join = [*first.coxctl("token", "create").split()[1:], *second.where]
-    (root / "token-auth-file").unlink()
+    (ROOT / "token-auth-file").unlink()
     contains(second.coxctl(*join, check=False)[1], "--token-auth-file")
     equal(first.coxctl("member", "list").count("127.0.0.26"), 0)
-    (root / "token-auth-file").write_text(files["token-auth-file"])
+    (ROOT / "token-auth-file").write_text(files["token-auth-file"])
     second.coxctl(*join)
     for host in (first, second):
-        host.signal(signal.SIGKILL)
+        host.kill()
 
 
 def enabling_needs_every_member_and_leaves_no_plaintext_in_the_history():
     encrypting = (a.dir / "keyring").read_bytes()
     a.coxctl("secrets", "disable")
     equal((a.dir / "keyring").read_bytes() != encrypting, True, "the node's file is written before the command ends")
-    equal(a.status(), {"encryption": "disabled", "key": "", "secrets": {"plaintext": 70}})
-    a.create("plain")
-    equal(b"canary-plain" in a.snapshot(), True)
+    equal(status_of(a), {"encryption": "disabled", "key": "", "secrets": {"plaintext": 70}})
+    create_secrets(a, "plain")
+    equal(b"canary-plain" in snapshot_of(a), True)
     contains(a.coxctl("secrets", "rotate", check=False)[1], "run coxctl secrets enable")
     b.coxctl("stop")
     contains(a.coxctl("secrets", "enable", check=False)[1], "cannot check that member b supports encryption")
     b.coxctl("start")
     eventually("encryption is enabled", lambda: a.coxctl("secrets", "enable", errors=True))
-    check_no_plaintext(a.snapshot())
-    a.check_secrets()
+    check_no_plaintext(snapshot_of(a))
+    check_secrets(a)
 
 
 def earlier_releases_are_kept_out():
@@ -162,39 +141,39 @@ def a_rotation_survives_a_kill_of_the_command_and_the_server():
         contains(rotate.stderr.readline(), "all API servers write Secrets with the key")
         contains(rotate.stderr.readline(), "processed 32 of 71 Secrets")
         rotate.kill()
-    a.signal(signal.SIGKILL)
+    a.kill()
     eventually("the restart", lambda: a.coxctl("start", errors=True))
-    a.check_secrets()
-    a.snapshot()
-    (root / "snapshot.db").rename(root / "interrupted.db")
+    check_secrets(a)
+    snapshot_of(a)
+    (ROOT / "snapshot.db").rename(ROOT / "interrupted.db")
     contains(a.coxctl("rollout", "resume", errors=True), "processed 71 of 71 Secrets")
 
 
 def another_member_uses_the_new_key_at_once():
     c.join(a)
-    c.create("before")
+    create_secrets(c, "before")
     a.coxctl("secrets", "rotate")
-    c.create("after")
-    a.check_all_use_the_current_key()
-    c.check_secrets()
+    create_secrets(c, "after")
+    check_all_use_the_current_key(a)
+    check_secrets(c)
 
 
 def a_promoted_standby_has_the_keys():
     last = ("get", "/registry/secrets/default/after", "--keys-only", "--serializable")
     eventually("the standby catches up", lambda: b.coxctl(*last).strip())
-    a.signal(signal.SIGKILL)
-    c.signal(signal.SIGKILL)
+    a.kill()
+    c.kill()
     b.coxctl("standby", "promote", "--force", "--masters", 1)
-    b.check_secrets()
-    b.signal(signal.SIGKILL)
+    check_secrets(b)
+    b.kill()
 
 
 def an_older_snapshot_needs_only_the_cluster_key():
     del names[-2:]
-    d.coxctl("restore", root / "interrupted.db", "--cluster-key", a.dir / "cluster.key", *d.where, "--masters", 1)
-    d.check_secrets()
+    d.coxctl("restore", ROOT / "interrupted.db", "--cluster-key", a.dir / "cluster.key", *d.where, "--masters", 1)
+    check_secrets(d)
     d.coxctl("secrets", "rotate")
-    d.check_all_use_the_current_key()
+    check_all_use_the_current_key(d)
 
 
 def keys_that_the_datastore_loses_are_restored_from_the_node():
@@ -202,10 +181,10 @@ def keys_that_the_datastore_loses_are_restored_from_the_node():
         metrics = run("curl", "-s", "--cacert", d.dir / "ca.crt", "--cert", d.dir / "master.pem", url)
         return int(re.search(r"^coxswain_secrets_encryption_keys (\d+)", metrics, re.M).group(1))
 
-    url = f"https://127.0.0.24:{PORTS[3]}/metrics"
+    url = f"https://127.0.0.24:{CLIENT_PORT}/metrics"
     older = (d.dir / "keyring").read_bytes()
     d.coxctl("secrets", "rotate")
-    key = d.status()["key"]
+    key = status_of(d)["key"]
     eventually("the node saves the key", lambda: saved_keys() == d.coxctl("secrets", "export").count("- name:"))
     put = [COXCTL, "put", "/coxswain/keyring", "-"]
     subprocess.run(put, input=older, check=True, capture_output=True, env={"COXSWAIN_HOST_DIR": str(d.dir)})

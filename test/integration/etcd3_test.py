@@ -5,7 +5,7 @@ import shutil
 import subprocess
 
 from harness import SOURCE, Failure, Skip, main
-from stores import Store, start_cluster
+from harness.stores import Store, start_cluster
 
 PACKAGE = SOURCE / ".cache/etcd3/node_modules/etcd3"
 members = [Store(f"n{i}") for i in range(3)]

@@ -10,7 +10,7 @@ import urllib.error
 import urllib.request
 
 from harness import COXSWAIN, Cluster, Failure, contains, equal, eventually, free_port, grpc, main, run
-from stores import Store, coxctl, endpoints, initial_cluster, start_cluster
+from harness.stores import Store, coxctl, endpoints, initial_cluster, start_cluster
 
 c = Cluster()
 ROOT = ("--user", "root:rootpw")

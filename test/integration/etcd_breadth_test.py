@@ -10,7 +10,7 @@ import time
 
 import harness
 from harness import COXCTL, COXSWAIN, Failure, contains, equal, eventually, free_port, main, run
-from stores import Store, spawn
+from harness.stores import Store, spawn
 
 QUOTA = 16 << 20
 root = tempfile.mkdtemp(prefix="coxswain-test-")

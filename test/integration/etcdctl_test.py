@@ -15,7 +15,7 @@ import subprocess
 import threading
 
 from harness import SOURCE, Failure, Skip, contains, equal, eventually, main
-from stores import Etcd, Store, endpoints, root, start_cluster
+from harness.stores import Etcd, Store, endpoints, root, start_cluster
 
 cox = [Store(f"cox{i}") for i in range(3)]
 etcd = [Etcd(f"etcd{i}") for i in range(3)]

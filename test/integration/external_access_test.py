@@ -7,9 +7,9 @@ import json
 import pathlib
 import threading
 
-from configured_api import NS, RBAC, ConfiguredApi, bearer, certificate, config, kubeconfig, write
 from harness import Cluster, contains, equal, eventually, main, run
-from https_server import Json, serve
+from harness.configured_api import NS, RBAC, ConfiguredApi, bearer, certificate, config, kubeconfig, write
+from harness.https_server import Json, serve
 
 AUTHN = "authentication.k8s.io"
 AGGREGATED = "application/json;g=apidiscovery.k8s.io;v=v2;as=APIGroupDiscoveryList"

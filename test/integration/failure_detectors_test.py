@@ -11,17 +11,13 @@ import sys
 import time
 from collections.abc import Iterator
 
-from harness import SOURCE, Skip, equal, eventually, main
-
-sys.path.insert(0, str(SOURCE / "test/chaos"))
-
-import hosts
-from api import FAILED, Api, Credentials
-from cluster import LEASES, Cluster, Master
-from slowness import slow_disks, slow_links
+from harness import Skip, equal, eventually, main, namespaces
+from harness.api import FAILED, Api, Credentials
+from harness.ha_cluster import LEASES, Cluster, Master
+from harness.slowness import slow_disks, slow_links
 
 try:
-    hosts.isolate()
+    namespaces.isolate()
     cluster = Cluster(nodes=0, slow_disks=True)
 except Skip as reason:
     print(f"1..0 # SKIP {reason}")
@@ -47,7 +43,9 @@ def paused(members: list[Master]) -> Iterator[None]:
 
 
 def metric(api: Api, name: str) -> float:
-    return sum(float(line.split()[-1]) for line in api.ask("GET", "/metrics")[1].split("\n") if line.startswith(name))
+    return sum(
+        float(line.split()[-1]) for line in api.request("GET", "/metrics")[1].split("\n") if line.startswith(name)
+    )
 
 
 def connect_to_each() -> list[Api]:
@@ -56,7 +54,7 @@ def connect_to_each() -> list[Api]:
 
     def has_all() -> bool:
         with contextlib.suppress(*FAILED):
-            api = Api(Credentials(cluster.kubeconfig))
+            api = Credentials(cluster.kubeconfig).client()
             found[metric(api, "process_start_time_seconds")] = api
         return len(found) == 3
 
@@ -68,7 +66,7 @@ def connect_to_each() -> list[Api]:
 
 
 def closed(clients: list[Api]) -> int:
-    return len(select.select([client.connection.sock for client in clients], [], [], 0)[0])
+    return len(select.select([client.idle[0].sock for client in clients], [], [], 0)[0])
 
 
 def health_checks_reuse_their_connections() -> None:

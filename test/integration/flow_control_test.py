@@ -6,14 +6,11 @@ import json
 import pathlib
 import re
 import socket
-import sys
 import threading
 
-from harness import COXSWAIN, SOURCE, Cluster, contains, equal, eventually, main, run, scratch
-from https_server import Json, serve
-
-sys.path.insert(0, str(SOURCE / "test/conformance"))
-from servers import api_of
+from harness import COXSWAIN, Cluster, contains, equal, eventually, main, run, scratch
+from harness.api_servers import api_of
+from harness.https_server import Json, serve
 
 MEMORY_LIMIT = 256 << 20
 c = Cluster("--members", "1", "--set", "memory-limit: 256Mi", "--set", "slow-request-threshold: 200ms")

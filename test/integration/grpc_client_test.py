@@ -6,8 +6,8 @@ import re
 import shutil
 import subprocess
 
-from harness import BUILD, Failure, Skip, contains, equal, eventually, main
-from stores import Etcd, Store, coxctl, root, spawn, start_cluster
+from harness import BUILD, Failure, Skip, contains, equal, main
+from harness.stores import Etcd, Store, coxctl, root, start_cluster
 
 CLIENT = str(BUILD / "test/integration/grpc_client")
 members = [Store(f"g{i}") for i in range(3)]

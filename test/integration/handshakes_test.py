@@ -8,13 +8,10 @@ import select
 import signal
 import socket
 import ssl
-import sys
 import time
 
-from harness import SOURCE, Cluster, equal, eventually, main
-
-sys.path.insert(0, str(SOURCE / "test/conformance"))
-from servers import api_of
+from harness import Cluster, equal, eventually, main
+from harness.api_servers import api_of
 
 # The server takes 60% of them as connections, and is near that limit from 570.
 resource.setrlimit(resource.RLIMIT_NOFILE, (1000, 1000))

@@ -6,7 +6,7 @@ import shutil
 import subprocess
 
 from harness import Failure, Skip, contains, equal, eventually, free_port, grpc, main, run
-from stores import Etcd, Store, root, start_cluster
+from harness.stores import Etcd, Store, root, start_cluster
 
 members = [Store(f"h{i}", "--quota-backend-bytes", "1000000000") for i in range(3)]
 SAMPLE = re.compile(r'([a-zA-Z_:][a-zA-Z0-9_:]*)(?:\{((?:[a-zA-Z_]\w*="(?:[^"\\\n]|\\.)*",?)*)\})? ([^ ]+)$')

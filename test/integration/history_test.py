@@ -8,9 +8,8 @@ import subprocess
 import tempfile
 import time
 
-import stores
-from harness import BUILD, Cluster, Failure, eventually, main
-from network import Network
+from harness import BUILD, Cluster, Failure, eventually, main, stores
+from harness.network import Network
 
 CHAOS_CLIENT = str(BUILD / "test/history/chaos_client")
 seed = int(os.environ.get("COXSWAIN_SEED", random.randrange(1 << 30)))

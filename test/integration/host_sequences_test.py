@@ -13,7 +13,7 @@ from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 
 from harness import contains, equal, eventually, kubectl, main, run
-from host_lab import SHARED, UPGRADE, VIP, LabHost, cure_all, isolate, nodes, start
+from harness.host_lab import SHARED, UPGRADE, VIP, LabHost, cure_all, isolate, nodes, start
 
 LONG = "--long" in sys.argv
 SPEC, BACKUP = SHARED / "spec.yaml", SHARED / "backup.db"
@@ -27,7 +27,7 @@ def empty_disk(node: LabHost) -> None:
 
 FAULTS: dict[str, Callable[[LabHost], object]] = {
     "nothing": lambda node: None,
-    "a crash": lambda node: node.send("KILL", "coxswain"),
+    "a crash": lambda node: node.pkill("KILL", "coxswain"),
     "a power loss": LabHost.power_off,
     "a partition": LabHost.isolate,
     "a blocked peer port": lambda node: node.block(2380),

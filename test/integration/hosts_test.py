@@ -7,22 +7,18 @@ import json
 import os
 import pathlib
 import re
-import signal
 import shutil
+import signal
 import subprocess
 import sys
-import tempfile
 import threading
 import time
 
-from harness import COXCTL, HAPROXY_USER, Failure, Skip, contains, equal, eventually, free_port, kubectl, main, run
+from harness import COXCTL, HAPROXY_USER, SOURCE, Skip, contains, equal, eventually, free_port, kubectl, main, run
+from harness.loopback import API_PORT, CLIENT_PORT, PEER_PORT, PORTS, ROOT, LoopbackHost
 
-root = pathlib.Path(tempfile.mkdtemp(prefix="coxswain-test-"))
-api, client, peer, balancer = (free_port() for _ in range(4))
-SOURCE = pathlib.Path(__file__).resolve().parents[2]
+balancer = free_port()
 minutes = float(sys.argv[sys.argv.index("--minutes") + 1]) if "--minutes" in sys.argv else 0.5
-FLAGS = ("--api-port", api, "--client-port", client, "--peer-port", peer)
-hosts = {}
 line = None
 processes = []
 mounts = []
@@ -30,47 +26,20 @@ mounts = []
 
 @atexit.register
 def clean():
-    for host in hosts.values():
-        host.kill()
     for process in processes:
         process.kill()
     for mount in mounts:
         run("umount", "-l", mount, check=False)
-    shutil.rmtree(root, ignore_errors=True)
 
 
-class Host:
-    def __init__(self, name, number):
-        self.name, self.address, self.dir = name, f"127.0.0.{number}", root / name
-        hosts[name] = self
-
-    def coxctl(self, *args, **kw):
-        return run(COXCTL, *args, env={"COXSWAIN_HOST_DIR": str(self.dir)}, **kw)
-
-    def join(self, words, *more, **kw):
-        return self.coxctl(*words, *more, "--name", self.name, "--address", self.address, *FLAGS, **kw)
-
-    def kubectl(self, *args, **kw):
-        return kubectl(*args, config=str(self.dir / "admin.kubeconfig"), **kw)
-
-    def state(self):
-        """Where it keeps its data."""
-        return pathlib.Path(re.search(r'^data-dir: "(.*)/data"$', (self.dir / "config.yaml").read_text(), re.M).group(1))
-
-    def pid(self):
-        return int((self.state() / "pid").read_text())
-
-    def kill(self):
-        try:
-            os.kill(self.pid(), signal.SIGKILL)
-        except (OSError, ValueError):
-            pass
-
-    def members(self):
-        return {m["name"]: m for m in json.loads(self.coxctl("member", "list", "-o", "json"))["members"]}
+def members(host):
+    return {m["name"]: m for m in json.loads(host.coxctl("member", "list", "-o", "json"))["members"]}
 
 
-a, b, c, d, e = (Host(name, 11 + i) for i, name in enumerate("abcde"))
+hosts = {name: LoopbackHost(name, 11 + i) for i, name in enumerate("abcde")}
+a, b, c, d, e = hosts.values()
+for one in hosts.values():
+    one.kubectl_flags = ()  # through the load balancer
 
 
 def words_to_join(text):
@@ -80,7 +49,7 @@ def words_to_join(text):
 
 def one_command_makes_the_first_master():
     global line
-    init = ("init", "--name", "a", "--address", a.address, "--api-address", f"127.0.0.10:{balancer}", *FLAGS, "--set", "certificate-lifetime: 20s",
+    init = ("init", "--name", "a", "--address", a.address, "--api-address", f"127.0.0.10:{balancer}", *PORTS, "--set", "certificate-lifetime: 20s",
             "--set", "authority-lifetime: 60s", "--set", "snapshot-schedule: 3s", "--set", "snapshot-keep: 2")
     contains(a.coxctl(*init, "--dry-run"), "write ")
     contains(a.coxctl(*init, "--dry-run", "--set", "emulated-version: 1.33", check=False)[1], "1.34 to")
@@ -101,7 +70,7 @@ def one_command_makes_the_first_master():
 
 def who_may_not_join_is_told_why():
     def refused(words, wanted, *more):
-        code, out = b.join(words, *more, check=False)
+        code, out = b.create(*words, *more, check=False)
         equal(code, 1, out)
         contains(out, wanted)
         equal([f.name for f in b.dir.glob("*")] if b.dir.exists() else [], [f.name for f in b.dir.glob("joining.pem")], "what is left")
@@ -115,11 +84,11 @@ def who_may_not_join_is_told_why():
     refused(with_("--token", "nonsense"), "invalid token: expected the format")
     refused(with_("--token", "abcdef." + token.split(".")[1]), "token is unknown or has expired")
     refused(with_("--token", token.split(".")[0] + ".00"), "invalid join token")
-    code, out = b.coxctl(*line, "--name", "b", "--address", "127.0.0.11", *FLAGS, check=False)
+    code, out = b.coxctl(*line, "--name", "b", "--address", "127.0.0.11", *PORTS, check=False)
     contains(out, "is already in use on 127.0.0.11")
-    code, out = b.coxctl(*line, "--name", "B b", "--address", b.address, *FLAGS, check=False)
+    code, out = b.coxctl(*line, "--name", "B b", "--address", b.address, *PORTS, check=False)
     contains(out, 'invalid node name "B b"')
-    contains(b.join(line, "--dry-run"), "add https://127.0.0.12:")
+    contains(b.create(*line, "--dry-run"), "add https://127.0.0.12:")
 
 
 def two_join_at_the_same_time():
@@ -127,7 +96,7 @@ def two_join_at_the_same_time():
 
     def join(host):
         try:
-            contains(host.join(line), "export KUBECONFIG=")
+            contains(host.create(*line), "export KUBECONFIG=")
         except Exception as e:  # noqa: BLE001: told below
             failed.append(e)
     began = time.monotonic()
@@ -135,14 +104,14 @@ def two_join_at_the_same_time():
     [t.start() for t in threads], [t.join() for t in threads]
     equal(failed, [])
     print(f"# joined after {time.monotonic() - began:.1f} s")
-    equal({name: m["learner"] for name, m in a.members().items()}, {"a": False, "b": False, "c": False})
-    code, out = d.join(line, check=False)
+    equal({name: m["learner"] for name, m in members(a).items()}, {"a": False, "b": False, "c": False})
+    code, out = d.create(*line, check=False)
     contains(out, "no uses left; it was used by ")
 
 
 def balance(host):
     """HAProxy with what a master says of its cluster, in the place of the one before."""
-    config = root / "haproxy.cfg"
+    config = ROOT / "haproxy.cfg"
     flags = ["--from", config] if config.exists() else ["--bind", f"127.0.0.10:{balancer}", "--patience", "6s"]
     config.write_text(host.coxctl("haproxy-config", *flags, *HAPROXY_USER))
     while processes:
@@ -199,7 +168,7 @@ def each_master_keeps_its_newest_snapshots():
 def alerts_name_what_is_measured():
     text = "".join(file.read_text() for file in (SOURCE / "packaging/monitoring").iterdir())
     known = "\ncoxswain_snapshot_upload_failing"  # needs a bucket
-    for port in (api, client):
+    for port in (API_PORT, CLIENT_PORT):
         known += run(
             "curl",
             "-s",
@@ -237,25 +206,25 @@ def follow(steps, new_host=None, **values):
         if command.startswith("coxctl haproxy-config"):
             balance(at)
         elif command.startswith("coxctl restore"):
-            contains(at.join(command.split()[1:], timeout=90, errors=True), step["prints"])
+            contains(at.create(*command.split()[1:], timeout=90, errors=True), step["prints"])
         elif command:
             out = run("sh", "-c", command, env={"COXSWAIN_HOST_DIR": str(at.dir), "PATH": f"{pathlib.Path(COXCTL).parent}:{os.environ['PATH']}"}, timeout=90, errors=True)
             contains(out, step["prints"])
             line = words_to_join(out) or line
         elif step["prints"]:
-            contains(at.join(line, errors=True), step["prints"])
+            contains(at.create(*line, errors=True), step["prints"])
     return line
 
 
 def a_dead_host_is_replaced_by_one_command():
-    contains(d.join(words_to_join(a.coxctl("token", "create", "--ttl", "8s", "--replace", "c")), check=False)[1], "that member is running")
+    contains(d.create(*words_to_join(a.coxctl("token", "create", "--ttl", "8s", "--replace", "c")), check=False)[1], "that member is running")
     c.kill()
     contains(a.kubectl("create", "configmap", "while-c-is-dead"), "created")
     words = words_to_join(a.coxctl("token", "create", "--ttl", "8s"))
-    code, out = d.coxctl(*words, "--name", "c", "--address", d.address, *FLAGS, check=False)
+    code, out = d.coxctl(*words, "--name", "c", "--address", d.address, *PORTS, check=False)
     contains(out, "--replace c")
     follow(page(a, "lost-c"), d)
-    equal(sorted(a.members()), ["a", "b", "d"])
+    equal(sorted(members(a)), ["a", "b", "d"])
     contains(d.kubectl("get", "configmaps"), "while-c-is-dead")
 
 
@@ -264,7 +233,7 @@ def a_host_gets_another_address():
     contains(out, "is not an address of this host")
     d.address = "127.0.0.24"
     contains(d.coxctl("start", "--address", d.address, errors=True), "d moved to 127.0.0.24")
-    contains(json.dumps(a.members()["d"]), f"https://{d.address}:{peer}")
+    contains(json.dumps(members(a)["d"]), f"https://{d.address}:{PEER_PORT}")
     balance(a)
     contains(d.coxctl("status"), d.address)
     contains(d.coxctl("status"), "name=d")
@@ -294,24 +263,24 @@ def the_last_master_goes_on_alone():
     code, out = a.coxctl("leave", check=False)
     contains(out, "--force removes this node")
     line = follow(page(d, "lost-majority"))
-    equal(len(d.members()), 1)
+    equal(len(members(d)), 1)
     contains(d.kubectl("get", "configmaps"), "before-the-loss")
     contains(d.coxctl("get", "in-the-log"), "only")
     contains(d.kubectl("create", "configmap", "after-the-loss"), "created")
     equal(cluster(d) == old, False, "the cluster's id")
-    a.join(line)
+    a.create(*line)
     contains(a.kubectl("get", "configmaps"), "after-the-loss")
 
 
 def a_snapshot_makes_a_cluster_on_an_empty_host():
-    snapshot, key, steps = root / "all.db", (a.dir / "cluster.key").read_text().strip(), page(a, "lost-all")
+    snapshot, key, steps = ROOT / "all.db", (a.dir / "cluster.key").read_text().strip(), page(a, "lost-all")
     a.coxctl("snapshot", "save", snapshot)
     for host in (a, d):
         host.kill(), host.coxctl("leave", "--force")
     before = set(b.dir.rglob("*"))  # its snapshots
-    code, out = b.join(["restore", snapshot, "--cluster-key", "bm9uZQ=="], check=False)
+    code, out = b.create("restore", snapshot, "--cluster-key", "bm9uZQ==", check=False)
     contains(out, "--cluster-key: expected")
-    code, out = b.join(["restore", snapshot, "--cluster-key", key[:-8] + "AAAAAAA="], check=False)
+    code, out = b.create("restore", snapshot, "--cluster-key", key[:-8] + "AAAAAAA=", check=False)
     contains(out, "the key is wrong")
     equal(set(b.dir.rglob("*")), before, "what a refusal leaves")
     follow(steps, b, SNAPSHOT=snapshot, KEY=key)
@@ -320,7 +289,7 @@ def a_snapshot_makes_a_cluster_on_an_empty_host():
 
 def a_disk_is_full():
     """Of one of two masters, so nothing is written any more until the page is followed."""
-    mount = root / "small"
+    mount = ROOT / "small"
     mount.mkdir()
     code, said = run("mount", "-t", "tmpfs", "-o", "size=288m", "tmpfs", mount, check=False)
     if code != 0:
@@ -328,7 +297,8 @@ def a_disk_is_full():
     mounts.append(mount)
     old = mount / "old-snapshot.db"
     old.write_bytes(bytes(128 << 20))
-    d.join(words_to_join(b.coxctl("token", "create", "--ttl", "8s")), "--state-dir", mount / "state")
+    d.create(*words_to_join(b.coxctl("token", "create", "--ttl", "8s")), "--state-dir", mount / "state")
+    d.state = mount / "state"
     with contextlib.suppress(OSError), (mount / "others").open("wb", buffering=0) as file:
         while file.write(bytes(1 << 20)):
             pass
@@ -346,10 +316,10 @@ def a_disk_is_full():
 
 
 def a_master_finds_damage():
-    shutil.copy(b.dir / "admin.kubeconfig", root / "old.kubeconfig")
-    a.join(words_to_join(b.coxctl("token", "create", "--ttl", "8s")))
+    shutil.copy(b.dir / "admin.kubeconfig", ROOT / "old.kubeconfig")
+    a.create(*words_to_join(b.coxctl("token", "create", "--ttl", "8s")))
     d.kill()
-    log = max((d.state() / "data/log").glob("*.wal"), key=lambda file: len(file.read_bytes().rstrip(b"\0")))
+    log = max((d.state / "data/log").glob("*.wal"), key=lambda file: len(file.read_bytes().rstrip(b"\0")))
     content = bytearray(log.read_bytes())
     content[len(content.rstrip(b"\0")) // 2] ^= 0x5A
     log.write_bytes(content)
@@ -361,7 +331,7 @@ def a_master_finds_damage():
 
 def certificates_have_ended():
     def refusal():
-        return kubectl("get", "namespaces", config=str(root / "old.kubeconfig"), check=False)[1]
+        return kubectl("get", "namespaces", config=str(ROOT / "old.kubeconfig"), check=False)[1]
     eventually("an old copy is good no more", lambda: "expired" in refusal() or "Unauthorized" in refusal())
     follow(page(b, "ended-certificates"))
     contains(b.kubectl("get", "namespaces"), "default")
@@ -373,10 +343,10 @@ def the_runbook_has_all_pages():
 
 
 def a_host_leaves():
-    equal(sorted(b.members()), ["a", "b", "d"])
+    equal(sorted(members(b)), ["a", "b", "d"])
     d.coxctl("leave"), a.coxctl("leave")
     equal((d.dir / "config.yaml").exists(), False)
-    equal(sorted(b.members()), ["b"])
+    equal(sorted(members(b)), ["b"])
     code, out = b.coxctl("leave", check=False)
     contains(out, "the cluster's only control-plane node")
     contains(b.coxctl("get", "load"), "load")
@@ -384,9 +354,9 @@ def a_host_leaves():
 
 def a_standby_takes_the_place_of_a_cluster_that_is_gone():
     words = words_to_join(b.coxctl("token", "create", "--standby", "--ttl", "8s"))
-    contains(e.join(words, "--dry-run"), "as a learner")
-    contains(e.join(words), "is replicating the cluster")
-    equal({name: m["learner"] for name, m in b.members().items()}, {"b": False, "e": True})
+    contains(e.create(*words, "--dry-run"), "as a learner")
+    contains(e.create(*words), "is replicating the cluster")
+    equal({name: m["learner"] for name, m in members(b).items()}, {"b": False, "e": True})
     equal("e" in b.coxctl("haproxy-config").split(), False, "a load balancer knows the standby")
     contains(b.kubectl("create", "configmap", "for-the-standby"), "created")
     lag = json.loads(e.coxctl("standby", "status", "-o", "json"))
@@ -401,8 +371,8 @@ def a_standby_takes_the_place_of_a_cluster_that_is_gone():
     contains(out, "no control-plane node responds")
     # Without the data that it has replicated, a promotion would start an empty cluster.
     e.coxctl("stop")
-    data = e.state() / "data"
-    replicated = data.rename(e.state() / "replicated")
+    data = e.state / "data"
+    replicated = data.rename(e.state / "replicated")
     data.mkdir()
     shutil.copy(replicated / "identity", data)
     contains(e.coxctl("standby", "promote", check=False)[1], "has not received the cluster's data")

@@ -4,10 +4,9 @@ import json
 import random
 import shutil
 import subprocess
-import threading
 
-from harness import COXCTL, Failure, Skip, contains, equal, eventually, main, run
-from stores import Etcd, Store, coxctl, endpoints, etcdctl, root, spawn, start_cluster
+from harness import COXCTL, Skip, contains, equal, eventually, main, run
+from harness.stores import Etcd, Store, coxctl, endpoints, etcdctl, root, start_cluster
 
 etcd = Etcd("source")
 members = [Store(f"i{i}") for i in range(3)]

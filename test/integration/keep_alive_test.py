@@ -10,7 +10,7 @@ import socket
 from concurrent.futures import ThreadPoolExecutor
 
 from harness import contains, equal, eventually, main
-from stores import Store, initial_cluster
+from harness.stores import Store, initial_cluster
 
 # A leader that hears nobody stays for an election timeout.
 members = [Store(f"m{i}", "--election-ms", "3000") for i in range(3)]

@@ -10,8 +10,8 @@ import signal
 import subprocess
 import time
 
-from configured_api import config, write
 from harness import COXSWAIN, SOURCE, Skip, contains, equal, eventually, free_port, kubectl, main, run, scratch
+from harness.configured_api import config, write
 
 os.chdir(scratch())
 for program in "etcd", "kube-apiserver", "kube-controller-manager", "kube-scheduler":

@@ -5,9 +5,8 @@ import json
 import signal
 import time
 
-import stores
-from harness import COXCTL, Failure, contains, equal, eventually, main, run
-from stores import Load, Store, hashes, initial_cluster
+from harness import COXCTL, Failure, contains, equal, eventually, main, run, stores
+from harness.stores import Load, Store, hashes, initial_cluster
 
 
 def store(name):

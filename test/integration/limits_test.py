@@ -4,13 +4,10 @@
 import json
 import pathlib
 import re
-import sys
 import urllib.parse
 
-from harness import COXSWAIN, SOURCE, equal, eventually, main
-
-sys.path.insert(0, str(SOURCE / "test/conformance"))
-from servers import LoneApi
+from harness import COXSWAIN, equal, eventually, main
+from harness.api_servers import LoneApi
 
 api = LoneApi("limits", COXSWAIN)
 NS = "/api/v1/namespaces/default"

@@ -11,8 +11,8 @@ import shutil
 import socket
 import threading
 
-from empty_root import command_in, new_root, three_members_roll_out
 from harness import COXCTL, COXSWAIN, Cluster, Skip, contains, equal, eventually, main, run, scratch
+from harness.empty_root import command_in, new_root, three_members_roll_out
 
 MANIFESTS = pathlib.Path(scratch(), "manifests")
 MANIFESTS.mkdir()

@@ -6,13 +6,10 @@ import gzip
 import itertools
 import json
 import random
-import sys
 import urllib.parse
 
-from harness import SOURCE, Cluster, equal, eventually, main
-
-sys.path.insert(0, str(SOURCE / "test/conformance"))
-from servers import api_of  # noqa: E402
+from harness import Cluster, equal, eventually, main
+from harness.api_servers import api_of
 
 api = api_of(Cluster("--members", "1"))
 PATH = "/api/v1/namespaces/default/configmaps"

@@ -3,9 +3,8 @@
 import json
 from concurrent.futures import ThreadPoolExecutor
 
-import stores
-from harness import COXCTL, COXSWAIN, contains, equal, eventually, free_port, grpc, main, run
-from stores import Load, Store, hashes, initial_cluster, root
+from harness import COXCTL, COXSWAIN, contains, equal, eventually, free_port, grpc, main, run, stores
+from harness.stores import Load, Store, hashes, initial_cluster, root
 
 olds = [Store(f"m{i}") for i in range(3)]
 news = [Store(f"n{i}") for i in range(3)]

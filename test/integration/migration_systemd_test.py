@@ -7,8 +7,8 @@ import sys
 import types
 
 from harness import BUILD, SOURCE, Skip, contains, equal, eventually, main
-from kubeadm_cluster import ENCRYPTION, PROGRAMS, documented, stop_at_failure
-from package_test import Machine, root
+from harness.kubeadm_cluster import ENCRYPTION, PROGRAMS, documented, stop_at_failure
+from harness.machine_copy import Machine, root
 
 KUBEADM = """apiVersion: kubeadm.k8s.io/v1beta4
 kind: ClusterConfiguration

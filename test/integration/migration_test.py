@@ -12,9 +12,10 @@ import subprocess
 import sys
 import types
 
-import kubeadm_cluster as cluster
 from harness import SOURCE, contains, equal, eventually, main
-from kubeadm_cluster import DISKS, KUBECONFIG, OWN, documented, execute, file_of, kubectl, on_each
+from harness import kubeadm_cluster as cluster
+from harness.kubeadm_cluster import KUBECONFIG, documented, execute, file_of, kubectl, on_each
+from harness.namespaces import DISKS, OWN, NamespaceHost
 
 COUNT = int(sys.argv[1]) if sys.argv[1:] else 2
 IS_EXTERNAL = "--external-ca" in sys.argv
@@ -125,7 +126,7 @@ def check_version(minor):
 
 
 def a_stock_cluster_runs():
-    nodes.extend(cluster.Host(f"cp{i}", 10 + i, disk_mb=2048) for i in range(1, COUNT + 1))
+    nodes.extend(NamespaceHost(f"cp{i}", 10 + i, disk_mb=2048) for i in range(1, COUNT + 1))
     for node in nodes:
         set_up(node)
     shutil.copy(file_of(nodes[0], "/etc/kubernetes/super-admin.conf"), KUBECONFIG)
@@ -207,7 +208,7 @@ def the_rehearsal_finds_what_the_flags_do_not_show():
     etcdctl("del", key)
     kubectl("delete", "-f", "-", stdin=DEAD_WEBHOOKS)
     copy = re.search("a copy of the data in (.*)", output)[1]
-    equal((code, file_of(nodes[0], copy).exists(), nodes[0].send(0, "coxswain")), (1, False, False))
+    equal((code, file_of(nodes[0], copy).exists(), nodes[0].pkill(0, "coxswain")), (1, False, False))
     equal(etcdctl("get", "--prefix", "/coxswain/"), "")
 
 

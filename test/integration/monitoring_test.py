@@ -11,7 +11,7 @@ import subprocess
 import urllib.parse
 
 from harness import COXSWAIN, Cluster, Failure, contains, equal, eventually, free_port, main, run
-from https_server import Json, serve
+from harness.https_server import Json, serve
 
 SCHEDULER, CONTROLLERS = free_port(), free_port()
 PORTS = ["--set", f"scheduler-secure-port: {SCHEDULER}", "--set", f"controllers-secure-port: {CONTROLLERS}"]

@@ -8,12 +8,9 @@ import time
 from collections.abc import Callable
 from typing import Any
 
-import https_server
-from configured_api import NS, ConfiguredApi
-from harness import contains, equal, eventually, main
-
-# isort: split
-from raw_json import shuffled
+from conformance.raw_json import shuffled
+from harness import contains, equal, eventually, https_server, main
+from harness.configured_api import NS, ConfiguredApi
 
 Json = dict[str, Any]
 IS_UPSTREAM = "KUBE_APISERVER" in os.environ

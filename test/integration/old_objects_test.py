@@ -6,8 +6,8 @@ With KUBE_APISERVER, it runs against upstream's server.
 
 import json
 
-from configured_api import NS, ConfiguredApi
 from harness import contains, equal, eventually, main
+from harness.configured_api import NS, ConfiguredApi
 
 api = ConfiguredApi("old")
 MARKER = "pdb.kubernetes.io/deprecated-v1beta1-empty-selector-match"

@@ -8,10 +8,9 @@ import signal
 import subprocess
 import tempfile
 import threading
-import time
 
 from harness import COXCTL, COXSWAIN, Cluster, Failure, Skip, contains, equal, eventually, free_port, main, run
-from stores import Etcd, Store
+from harness.stores import Etcd, Store
 
 ETCDCTL = {"ETCDCTL_API": "3"}
 

@@ -3,14 +3,11 @@
 
 import contextlib
 import pathlib
-import sys
 
-from harness import BUILD, SOURCE, equal, main, scratch
-
-sys.path.insert(0, str(SOURCE / "bench"))
-from cluster_planes import Coxswain
-from overload_floods import SCENARIOS
-from overload_run import Setup, Testbed
+from bench.cluster_planes import Coxswain
+from bench.overload_floods import SCENARIOS
+from bench.overload_run import Setup, Testbed
+from harness import BUILD, equal, main, scratch
 
 BUDGET_BYTES = 512 << 20
 SETUP = Setup(

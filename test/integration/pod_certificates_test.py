@@ -1,13 +1,10 @@
 #!/usr/bin/env python3
 """What depends on a pod's node: certificates that it asks for, and features that it declares. With the argument `upstream`, kube-apiserver is asked the same."""
-import pathlib
 import ssl
-import sys
 import time
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "conformance"))
-from harness import contains, eventually, main, run, scratch  # noqa: E402
-from servers import judged_api  # noqa: E402
+from harness import contains, eventually, main, run, scratch
+from harness.api_servers import judged_api
 
 DEFAULT = "/api/v1/namespaces/default"
 REQUESTS = "/apis/certificates.k8s.io/v1/namespaces/default/podcertificaterequests"

@@ -9,8 +9,7 @@ import socket
 import threading
 import time
 
-import stores
-from harness import COXSWAIN, equal, eventually, free_port, main
+from harness import COXSWAIN, equal, eventually, free_port, main, stores
 
 
 class Relay:

@@ -10,7 +10,7 @@ import urllib.request
 from concurrent.futures import ThreadPoolExecutor
 
 from harness import contains, equal, eventually, free_port, grpc, main, run
-from stores import Store, coxctl, endpoints, hashes, initial_cluster, root
+from harness.stores import Store, coxctl, endpoints, hashes, initial_cluster, root
 
 
 def snapshot_with(value):

@@ -4,12 +4,9 @@
 import base64
 import hashlib
 import json
-import sys
 
-from harness import SOURCE, contains, equal, eventually, main
-
-sys.path.insert(0, str(SOURCE / "test/conformance"))
-from servers import judged_api
+from harness import contains, equal, eventually, main
+from harness.api_servers import judged_api
 
 api = judged_api()
 NS = "/api/v1/namespaces/default"

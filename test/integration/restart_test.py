@@ -4,13 +4,9 @@
 import contextlib
 import http.client
 import re
-import sys
 
-import stores
-from harness import COXSWAIN, SOURCE, Cluster, equal, eventually, free_port, main
-
-sys.path.insert(0, str(SOURCE / "test/conformance"))
-from servers import api_of
+from harness import COXSWAIN, Cluster, equal, eventually, free_port, main, stores
+from harness.api_servers import api_of
 
 FLOW = "/apis/flowcontrol.apiserver.k8s.io/v1"
 KUBELET = "system:node:n1"

@@ -9,10 +9,10 @@ import sys
 import time
 
 from harness import contains, equal, eventually, main
-from host_cluster import ROOT, Node, start
+from harness.loopback import ROOT, LoopbackHost, start
 
-a, b, c = nodes = [Node(name, 11 + i) for i, name in enumerate("abc")]
-standby = Node("spare", 14)
+a, b, c = nodes = [LoopbackHost(name, 11 + i) for i, name in enumerate("abc")]
+standby = LoopbackHost("spare", 14)
 BACKUP = ROOT / "backup.db"
 RESTORE = ("restore", "--in-place")
 
@@ -35,7 +35,7 @@ def bad_snapshots_change_nothing() -> None:
     a.kubectl("create", "secret", "generic", "after")
     (ROOT / "short.db").write_bytes(BACKUP.read_bytes()[:-32])
     a.fails(*RESTORE, ROOT / "short.db", reason="short.db is truncated")
-    other = Node("other", 15)
+    other = LoopbackHost("other", 15)
     start([other], "--set=emulated-version: 1.36")
     other.fails(*RESTORE, BACKUP, "--cluster-key", a.dir / "cluster.key", reason="1.37, but the cluster runs 1.36")
     other.kubectl("create", "secret", "generic", "foreign")
@@ -162,7 +162,7 @@ def a_standby_catches_up_with_the_specification() -> None:
 
 
 def the_saved_data_restores_without_the_record() -> None:
-    new = Node("new", 16)
+    new = LoopbackHost("new", 16)
     new.create("restore", next(b.state.glob("before-restore-*.db")), "--cluster-key", b.dir / "cluster.key")
     new.is_healthy()
     new.coxctl("stop")

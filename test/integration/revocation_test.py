@@ -1,73 +1,47 @@
 #!/usr/bin/env python3
 """coxctl revoke, token and kubeconfig. The revocations are the commands of the runbook's pages."""
 
-import atexit
 import base64
 import contextlib
 import http.client
 import json
 import os
-import pathlib
 import re
-import signal
 import ssl
 
-from configured_api import certificate
-from harness import COXCTL, contains, equal, eventually, free_port, kubectl, main, run, scratch
+from harness import contains, equal, eventually, main, run
+from harness.api import Api, tls_context
+from harness.configured_api import certificate
+from harness.loopback import API_PORT, CLIENT_PORT, ROOT, LoopbackHost
 
-root = pathlib.Path(scratch())
-API, STORE = free_port(), free_port()
-PORTS = ("--api-port", API, "--client-port", STORE, "--peer-port", free_port())
+os.chdir(ROOT)  # the runbook's commands take relative paths
 STORE_CA = certificate("datastore-clients")
 SECRETS = "/api/v1/namespaces/default/secrets"
 
 
-class Member:
-    def __init__(self, name, number):
-        self.dir, self.address = root / name, f"127.0.0.{number}"
-        self.where = ("--name", name, "--address", self.address, *PORTS)
-        atexit.register(self.kill)
-
-    def kill(self):
-        with contextlib.suppress(OSError):
-            os.kill(int(self.read("state/pid")), signal.SIGKILL)
-
-    def read(self, name):
-        return (self.dir / name).read_text()
-
-    def coxctl(self, *args, **how):
-        return run(COXCTL, *args, env={"COXSWAIN_HOST_DIR": str(self.dir)}, timeout=200, cwd=root, **how)
-
-    def kubectl(self, *args, **how):
-        return kubectl(*args, config=str(self.dir / "admin.kubeconfig"), **how)
-
-    def join(self, *kind):
-        self.coxctl(*a.coxctl("token", "create", *kind).split()[1:], *self.where)
-
-    def get(self, credentials, path=SECRETS, port=API, body=None):
-        """`credentials` is a kubeconfig, a PEM key pair or a token. The client trusts only the first CA."""
-        tls, headers = ssl.create_default_context(cafile=root / "first-ca.crt"), {}
-        pem = "".join(base64.b64decode(x).decode() for x in re.findall(r"client-\S+-data: (\S+)", credentials))
-        if pem or "BEGIN" in credentials:
-            (root / "client.pem").write_text(pem or credentials)
-            tls.load_cert_chain(root / "client.pem")
-        else:
-            headers["Authorization"] = "Bearer " + credentials.strip()
-        connection = http.client.HTTPSConnection(self.address, port, context=tls, timeout=30)
-        connection.request("POST" if body else "GET", path, body, headers)
-        return connection.getresponse()
-
-    def responds(self, status, *request):
-        def has_status():
-            try:
-                return self.get(*request).status == status
-            except OSError:
-                return status is None
-
-        eventually(f"{self.dir.name} returns {status}", has_status)
+def get(member, credentials, path=SECRETS, port=API_PORT, body=None):
+    """`credentials` is a kubeconfig, a PEM key pair or a token. The client trusts only the first CA."""
+    tls, headers = tls_context(ROOT / "first-ca.crt"), {}
+    pem = "".join(base64.b64decode(x).decode() for x in re.findall(r"client-\S+-data: (\S+)", credentials))
+    if pem or "BEGIN" in credentials:
+        (ROOT / "client.pem").write_text(pem or credentials)
+        tls.load_cert_chain(ROOT / "client.pem")
+    else:
+        headers["Authorization"] = "Bearer " + credentials.strip()
+    return Api(f"{member.address}:{port}", tls, 30, headers).stream(path, body)
 
 
-a, b, c, standby, new = (Member(name, 11 + i) for i, name in enumerate(("a", "b", "c", "standby", "new")))
+def responds(member, status, *request):
+    def has_status():
+        try:
+            return get(member, *request).status == status
+        except OSError:
+            return status is None
+
+    eventually(f"{member.name} returns {status}", has_status)
+
+
+a, b, c, standby, new = (LoopbackHost(name, 11 + i) for i, name in enumerate(("a", "b", "c", "standby", "new")))
 
 
 def follow(page, **words):
@@ -108,19 +82,19 @@ def tokens_are_listed_and_deleted():
         "--set",
         "trusted-ca-file: " + STORE_CA[0],
     )
-    (root / "first-ca.crt").write_text(a.read("ca.crt"))
+    (ROOT / "first-ca.crt").write_text(a.read("ca.crt"))
     join, worker = (a.coxctl("token", "create", flag).split() for flag in ("--uses=2", "--node"))
     listed = json.loads(a.coxctl("token", "list", "-o", "json"))["tokens"]
     equal([(t["id"], t.get("usesLeft")) for t in listed], [(join[4][:6], 2), (worker[4][:6], None)])
-    a.responds(403, worker[4])
+    responds(a, 403, worker[4])
     a.coxctl("token", "delete", join[4][:6])
     a.coxctl("token", "delete", worker[4])
-    a.responds(401, worker[4])
+    responds(a, 401, worker[4])
     contains(b.coxctl(*join[1:], *b.where, check=False)[1], "token is unknown")
     fails("there is no token", "token", "delete", "")
-    b.join()
-    c.join()
-    standby.join("--standby")
+    b.join(a)
+    c.join(a)
+    standby.join(a, "--standby")
 
 
 def wrong_input_is_rejected():
@@ -142,12 +116,12 @@ def wrong_input_is_rejected():
 
 def one_kubeconfig_is_revoked_with_its_watch():
     leaked, other = issue("ann"), issue("ann")
-    (root / "leaked").write_text(leaked)
-    watch = b.get(leaked, SECRETS + "?watch=1")
+    (ROOT / "leaked").write_text(leaked)
+    watch = get(b, leaked, SECRETS + "?watch=1")
     a.coxctl("revoke", "kubeconfig", "leaked")
-    b.responds(401, leaked)
+    responds(b, 401, leaked)
     ends_before(watch, "after-ann")
-    b.responds(200, other)
+    responds(b, 200, other)
 
 
 def a_datastore_client_is_revoked_with_its_watch():
@@ -157,14 +131,14 @@ def a_datastore_client_is_revoked_with_its_watch():
 
     leaked, other = sign("backup"), sign("backup")
     data = base64.b64encode(leaked.encode()).decode()
-    (root / "leaked").write_text(re.sub(r"(client-\S+-data: )\S+", r"\g<1>" + data, issue("backup")))
+    (ROOT / "leaked").write_text(re.sub(r"(client-\S+-data: )\S+", r"\g<1>" + data, issue("backup")))
     key = base64.b64encode(b"/registry/secrets/default/after-backup").decode()
-    watch = b.get(leaked, "/v3/watch", STORE, json.dumps({"create_request": {"key": key}}))
+    watch = get(b, leaked, "/v3/watch", CLIENT_PORT, json.dumps({"create_request": {"key": key}}))
     contains(watch.readline().decode(), "created")
     a.coxctl("revoke", "kubeconfig", "leaked")
     for member in (a, b, c, standby):
-        member.responds(None, leaked, "/version", STORE)
-        member.responds(200, other, "/version", STORE)
+        responds(member, None, leaked, "/version", CLIENT_PORT)
+        responds(member, 200, other, "/version", CLIENT_PORT)
     ends_before(watch, "after-backup", key)
 
 
@@ -172,23 +146,23 @@ def the_administrator_is_never_locked_out():
     leaked = [member.read("admin.kubeconfig") for member in (a, b, c)]
     c.coxctl("stop")
     fails("member c does not respond", "revoke", "keys", "--force")
-    a.responds(403, follow("leaked-kubeconfig", USER="kubernetes-admin"))
+    responds(a, 403, follow("leaked-kubeconfig", USER="kubernetes-admin"))
     c.coxctl("start")
     for member, old in zip((a, b, c), leaked, strict=True):
-        member.responds(401, old)
+        responds(member, 401, old)
         # A member writes the revocation list first.
         eventually("a new kubeconfig", lambda member=member, old=old: member.read("admin.kubeconfig") != old)
-        member.responds(200, member.read("admin.kubeconfig"))
+        responds(member, 200, member.read("admin.kubeconfig"))
 
 
 def an_old_ca_is_revoked():
     user, node, token = issue("bob"), b.read("master.pem"), a.kubectl("create", "token", "default")
     follow("old-ca")
-    b.responds(401, user)
-    b.responds(None, node, "/version", STORE)
-    b.responds(200, b.read("master.pem"), "/version", STORE)
-    b.responds(403, token)
-    b.responds(200, follow("worker-credentials", NODE="n1"), "/api/v1/nodes/n1")
+    responds(b, 401, user)
+    responds(b, None, node, "/version", CLIENT_PORT)
+    responds(b, 200, b.read("master.pem"), "/version", CLIENT_PORT)
+    responds(b, 403, token)
+    responds(b, 200, follow("worker-credentials", NODE="n1"), "/api/v1/nodes/n1")
 
 
 def nothing_on_a_stolen_disk_works():
@@ -196,21 +170,21 @@ def nothing_on_a_stolen_disk_works():
         found = a.kubectl("get", "-n=kube-system", "configmap/extension-apiserver-authentication", "-o=json")
         return set(re.findall("BEGIN CERTIFICATE-----(.*?)-----", found))
 
-    c.responds(200, c.read("admin.kubeconfig"))
+    responds(c, 200, c.read("admin.kubeconfig"))
     c.kill()
-    (root / "haproxy.cfg").write_text(eventually("a leader", lambda: a.coxctl("haproxy-config")))
+    (ROOT / "haproxy.cfg").write_text(eventually("a leader", lambda: a.coxctl("haproxy-config")))
     token, cas = eventually("a token", lambda: a.kubectl("create", "token", "default")), published_cas()
-    watch = b.get(c.read("master.pem"), SECRETS + "?watch=1")
+    watch = get(b, c.read("master.pem"), SECRETS + "?watch=1")
     follow("stolen-node", NAME="c", SNAPSHOT="after.db")
     ends_before(watch, "after-c")
     for member in (a, b):
         for credentials in (token, c.read("master.pem"), c.coxctl("kubeconfig", "create", "--user=thief")):
-            member.responds(401, credentials)
-        member.responds(403, a.kubectl("create", "token", "default"))
+            responds(member, 401, credentials)
+        responds(member, 403, a.kubectl("create", "token", "default"))
         contains(member.kubectl("get", "secrets"), "after-ann")
     for member in (a, b, standby):
-        member.responds(200, a.read("master.pem"), "/version", STORE)
-        member.responds(None, c.read("master.pem"), "/version", STORE)
+        responds(member, 200, a.read("master.pem"), "/version", CLIENT_PORT)
+        responds(member, None, c.read("master.pem"), "/version", CLIENT_PORT)
         equal(member.read("cluster.key"), a.read("cluster.key"))
     eventually("only new CAs are published", lambda: len(published_cas()) == 3 and not published_cas() & cas)
     equal(json.loads(a.coxctl("token", "list", "-o", "json"))["tokens"], [])
@@ -225,7 +199,7 @@ def a_node_with_revoked_keys_does_not_found_a_cluster() -> None:
 
 def join_and_restore_use_the_new_keys():
     c.coxctl("leave", "--force")
-    c.join()
+    c.join(a)
     c.kubectl("create", "secret", "generic", "joined")
     restore = ("restore", "after.db", *new.where, "--cluster-key")
     [old_key] = a.dir.glob("cluster.key.before-*")

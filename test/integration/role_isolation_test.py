@@ -13,8 +13,7 @@ import ssl
 import threading
 import urllib.parse
 
-import stores
-from harness import COXSWAIN, Cluster, contains, equal, eventually, free_port, kubectl, main, run, scratch
+from harness import COXSWAIN, Cluster, contains, equal, eventually, free_port, kubectl, main, run, scratch, stores
 
 CRASH = "scheduling Pod default/poison"
 HANG = "deployment-controller: syncing default/stuck"

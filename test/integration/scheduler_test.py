@@ -2,7 +2,7 @@
 import json
 
 from harness import COXCTL, Cluster, contains, equal, eventually, main, run, scratch
-from https_server import Json, serve
+from harness.https_server import Json, serve
 
 GPU = """
 apiVersion: resource.k8s.io/v1

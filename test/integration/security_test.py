@@ -11,11 +11,9 @@ import pathlib
 import sys
 import time
 
-from harness import SOURCE, Cluster, contains, equal, eventually, main, run, scratch
-from https_server import Json, serve
-
-sys.path.insert(0, str(SOURCE / "test/conformance"))
-from servers import api_of, judged_api
+from harness import Cluster, contains, equal, eventually, main, run, scratch
+from harness.api_servers import api_of, judged_api
+from harness.https_server import Json, serve
 
 api = judged_api("--authorization-mode=Node", "--enable-admission-plugins=NodeRestriction,DenyServiceExternalIPs")
 RBAC = "/apis/rbac.authorization.k8s.io/v1"

@@ -8,35 +8,41 @@ import re
 import shlex
 import shutil
 import subprocess
-import sys
 from typing import Any
 
-from harness import BUILD, KUBECTL, ROLE_FORBIDDEN, SOURCE, contains, equal, eventually, kubectl, kubectl_env, main
+from harness import (
+    BUILD,
+    KUBECTL,
+    ROLE_FORBIDDEN,
+    contains,
+    equal,
+    eventually,
+    kubectl,
+    kubectl_env,
+    main,
+    namespaces,
+)
 from separate_page import commands
 
-sys.path.append(str(SOURCE / "test/chaos"))
-import hosts
-
-hosts.isolate()
+namespaces.isolate()
 ENV = kubectl_env(os.devnull) | {"PATH": f"{BUILD / 'tools'}:{pathlib.Path(KUBECTL).parent}:{os.environ['PATH']}"}
 NUMBERS = {"db1": 11, "db2": 12, "db3": 13, "api1": 21, "ctl1": 31, "ctl2": 32}
 LEASES = {"controllers": "kube-controller-manager", "scheduler": "kube-scheduler"}
 
 
-class Machine(hosts.Host):
-    """A host with its own /etc and /var/lib, so that the default paths can be used."""
+class Machine(namespaces.NamespaceHost):
+    """A host that runs the manual's command lines."""
 
     def __init__(self, name: str) -> None:
         super().__init__(name, NUMBERS[name], disk_mb=512)
-        script = """cd "$1"; mkdir lib; cp -r /etc . 2>/dev/null || true; rm -rf etc/coxswain*
-                    mount --bind etc /etc; mount --bind lib /var/lib"""
-        self.run("sh", "-ec", script, "sh", self.disk)
+        self.use_default_paths()
+        self.kubectl_flags = ["--request-timeout=10s"]
         self.servers: dict[str, tuple[str, subprocess.Popen[bytes]]] = {}
 
     def shell(self, line: str, **how: Any) -> Any:
         return self.run("sh", "-ec", f"cd {self.disk}; {line}", env=ENV, timeout=120, **how)
 
-    def fails(self, line: str, reason: str) -> None:
+    def shell_fails(self, line: str, reason: str) -> None:
         code, output = self.shell(line, check=False)
         equal(code != 0, True, output)
         contains(output, reason)
@@ -54,7 +60,7 @@ class Machine(hosts.Host):
         return line
 
     def kubectl(self, *args: str, config: str = "etc/coxswain/admin.kubeconfig", **how: Any) -> Any:
-        return kubectl("--request-timeout=10s", *args, config=str(self.disk / config), **how)
+        return super().kubectl(*args, config=str(self.disk / config), **how)
 
 
 machines = {name: Machine(name) for name in NUMBERS}
@@ -68,7 +74,7 @@ def scp(source: Machine, directory: str, target: str) -> None:
 
 
 def follow(names: list[str], command: str) -> str:
-    line = command.replace("10.0.0.", hosts.NETWORK + ".")
+    line = command.replace("10.0.0.", namespaces.NETWORK + ".")
     output = ""
     for machine in (machines[name] for name in names):
         if line.startswith("coxswain "):
@@ -170,7 +176,7 @@ def mistakes_are_named() -> None:
         ("restart", "belongs to a separate store process"),
         ("revoke keys", "belongs to a separate store process"),
     ):
-        db1.fails("coxctl " + line, reason)
+        db1.shell_fails("coxctl " + line, reason)
     equal((db1.disk / "new").exists(), False)
 
 

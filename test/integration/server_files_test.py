@@ -8,10 +8,10 @@ import pathlib
 import subprocess
 import time
 
-from configured_api import NS, ConfiguredApi, bearer, certificate, config, write
 from fake_kms import FakeKms, fields, message
 from harness import contains, equal, eventually, main, scratch
-from https_server import Json, serve
+from harness.configured_api import NS, ConfiguredApi, bearer, certificate, config, write
+from harness.https_server import Json, serve
 
 GROUP = "admissionregistration.k8s.io"
 POLICY, WEBHOOK = "ValidatingAdmissionPolicy", "ValidatingAdmissionWebhook"

@@ -11,19 +11,15 @@ import threading
 from concurrent.futures import ThreadPoolExecutor
 from typing import Any
 
-from harness import BUILD, SOURCE, Failure, Skip, equal, eventually, main
-
-sys.path.insert(0, str(SOURCE / "test/chaos"))
-
-import hosts
-from api import FAILED, Api, Credentials
-from chaos import final_contents, keep_logs
-from cluster import Cluster
-from load import DEPLOYMENT, MAPS, REPLICAS, prepare
-from slowness import slow_disks, slow_links
+from chaos.load import DEPLOYMENT, MAPS, REPLICAS, prepare
+from chaos.run import final_contents, keep_logs
+from harness import BUILD, Failure, Skip, equal, eventually, main, namespaces
+from harness.api import FAILED, Credentials
+from harness.ha_cluster import Cluster
+from harness.slowness import slow_disks, slow_links
 
 try:
-    hosts.isolate()
+    namespaces.isolate()
     cluster = Cluster(slow_disks=True)
 except Skip as reason:
     print(f"1..0 # SKIP {reason}")
@@ -35,11 +31,11 @@ stopped = threading.Event()
 
 
 def write(prefix: str) -> None:
-    api, numbers = Api(credentials), itertools.count()
+    api, numbers = credentials.client(), itertools.count()
     while not stopped.wait(0.1):
         name = f"{prefix}-{next(numbers)}"
         with contextlib.suppress(*FAILED):
-            if api.ask("POST", MAPS, {"metadata": {"name": name}, "data": {"v": name}})[0] == 201:
+            if api.request("POST", MAPS, {"metadata": {"name": name}, "data": {"v": name}})[0] == 201:
                 acknowledged.append(name)
 
 
@@ -50,7 +46,7 @@ def writes_continue() -> None:
 
 def deployment(method: str, patch: object = None) -> Any:
     try:
-        status, found = Api(credentials).ask(method, f"{DEPLOYMENT}/web", patch, "application/merge-patch+json")
+        status, found = credentials.client().request(method, f"{DEPLOYMENT}/web", patch, "application/merge-patch+json")
     except FAILED as error:
         raise Failure(error) from error
     equal(status, 200, found)
@@ -73,7 +69,7 @@ def wait_for_rollout(generation: int) -> None:
 
 
 def rollouts_complete_and_no_acknowledged_write_is_lost() -> None:
-    prepare(Api(credentials))
+    prepare(credentials.client())
     wait_for_rollout(1)
     with contextlib.ExitStack() as stack:
         (logs := BUILD / "slow-hosts-test").mkdir(exist_ok=True)
@@ -88,7 +84,7 @@ def rollouts_complete_and_no_acknowledged_write_is_lost() -> None:
 
         set_image("nginx:2")
         killed = cluster.leader()
-        killed.send("KILL", "coxswain")
+        killed.pkill("KILL", "coxswain")
         writes_continue()
         wait_for_rollout(2)
 

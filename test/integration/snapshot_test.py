@@ -7,7 +7,7 @@ import shutil
 import subprocess
 
 from harness import Failure, Skip, contains, equal, eventually, main, run
-from stores import Etcd, Store, coxctl, endpoints, etcdctl, hashes, initial_cluster, root, start_cluster
+from harness.stores import Etcd, Store, coxctl, endpoints, etcdctl, hashes, initial_cluster, root, start_cluster
 
 old = [Store(f"a{i}") for i in range(3)]
 saved = root + "/saved"

@@ -11,9 +11,10 @@ import ssl
 import time
 import urllib.parse
 
-from configured_api import ConfiguredApi, bearer, certificate, config, kubeconfig, write
 from harness import SOURCE, Cluster, Failure, contains, equal, eventually, free_port, kubectl, main, require
-from stores import spawn
+from harness.api import Api, tls_context
+from harness.configured_api import ConfiguredApi, bearer, certificate, config, kubeconfig, write
+from harness.stores import spawn
 
 MODULE = SOURCE / ".cache/oidc/node_modules/oidc-provider/lib/index.js"
 require("node", MODULE)
@@ -230,10 +231,7 @@ def every_api_worker_follows_the_file():
     path = config_flag(staff.authenticator("a:"), file="workers.yaml").split("=")[1]
     cluster = Cluster("--set", "api-workers: 3", "--set", f"authentication-config: {path}")
     status, token = cluster.status(), staff.token("ann")
-    clients = [api.guest.new_connection() for _ in range(9)]
-    for client in clients:
-        client.port = int(status["members"][0]["api"].rsplit(":", 1)[1])
-        client.context = ssl.create_default_context(cafile=status["ca"])
+    clients = [Api(status["members"][0]["api"], tls_context(status["ca"])) for _ in range(9)]
     equal({name_of(token, client) for client in clients}, {"a:ann"})
     config_flag(staff.authenticator("b:"), file="workers.yaml")
     eventually("all have reloaded", lambda: {name_of(token, client) for client in clients} == {"b:ann"})

@@ -2,9 +2,8 @@
 """Hollow nodes that go through KWOK's stages: the ones in examples/, and KWOK's own where they were fetched."""
 import json
 
-import stores
 from apart import Apart
-from harness import SOURCE, Skip, contains, equal, eventually, main, run, COXSWAIN
+from harness import COXSWAIN, SOURCE, Skip, contains, equal, eventually, main, run, stores
 
 KWOK = SOURCE / ".cache/kwok/stage"
 own = Apart("store", 2, nodes=["--stages", str(SOURCE / "examples/stages/pods.yaml")])

@@ -4,14 +4,11 @@
 import json
 import os
 import pathlib
-import sys
 from typing import Any
 
-from harness import SOURCE, equal, eventually, main, scratch
-
-sys.path.insert(0, str(SOURCE / "test/conformance"))
-from amplification import objects, responses
-from amplification.plane import Plane
+from conformance.amplification import objects, responses
+from conformance.amplification.plane import Plane
+from harness import equal, eventually, main, scratch
 
 INDEX = "indexing Pod a/poison"
 os.environ["COXSWAIN_FAILPOINT"] = "abort:" + INDEX

@@ -8,8 +8,8 @@ import socket
 import ssl
 import subprocess
 
-from harness import COXCTL, COXSWAIN, Failure, contains, equal, eventually, free_port, main, run
-from stores import Store, etcdctl, root, spawn
+from harness import COXCTL, COXSWAIN, contains, equal, eventually, free_port, main, run
+from harness.stores import Store, etcdctl, root, spawn
 
 members = [Store(f"t{i}") for i in range(3)]
 CONFIG = """

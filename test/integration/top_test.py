@@ -8,8 +8,7 @@ import pathlib
 import shutil
 import socket
 
-import https_server
-from harness import COXCTL, Skip, contains, equal, eventually, free_port, main, run, scratch
+from harness import COXCTL, Skip, contains, equal, eventually, free_port, https_server, main, run, scratch
 from terminals import on_terminal
 
 AGENT = "system:serviceaccount:kube-system:agent"

@@ -1,15 +1,11 @@
 #!/usr/bin/env python3
 """Requests that upstream's servers have answered (tools/dev conformance [built-in] --record): ours answers the same."""
 import json
-import pathlib
-import sys
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "conformance"))
-import built_in  # noqa: E402
-import cel  # noqa: E402
-from differences import Differences  # noqa: E402
-from harness import COXSWAIN, SOURCE, Cluster, Failure, equal, main  # noqa: E402
-from servers import LoneApi, api_of, ask_and_wait  # noqa: E402
+from conformance import built_in, cel
+from conformance.differences import Differences
+from harness import COXSWAIN, SOURCE, Cluster, Failure, equal, main
+from harness.api_servers import LoneApi, api_of, ask_and_wait
 
 
 def expect_none(differences):

@@ -7,14 +7,10 @@ import os
 import pathlib
 import re
 import ssl
-import sys
 
 import installers
-import stores
-from harness import COXSWAIN, SOURCE, Failure, contains, equal, eventually, free_port, kubectl, main, run
-
-sys.path.insert(0, str(SOURCE / "tools"))
-import generate_reference
+from harness import COXSWAIN, Failure, contains, equal, eventually, free_port, kubectl, main, run, stores
+from tools import generate_reference
 
 COMMANDS = {"kube-apiserver": "apiserver", "kube-controller-manager": "controllers", "kube-scheduler": "scheduler"}
 NEW_KEY = ["openssl", "req", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes"]

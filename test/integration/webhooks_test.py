@@ -5,7 +5,7 @@ import json
 import time
 
 from harness import Cluster, contains, equal, eventually, free_port, main
-from https_server import Json, serve
+from harness.https_server import Json, serve
 
 c = Cluster("--members", "1")
 # Otherwise the first webhook may see the controllers create these.

@@ -3,18 +3,13 @@
 
 import http.server
 import os
-import pathlib
 import socketserver
-import sys
 import threading
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "conformance/nodes"))
+from conformance.nodes.node_host import STATE, NodeHost, join_line
 from harness import BUILD, SOURCE, contains, equal, eventually, kubectl, main, require, run
-from node_host import DISKS, OWN, STATE, NodeHost, join_line
+from harness.namespaces import DISKS, OWN, isolate
 from readme_blocks import INIT
-
-# isort: split
-from hosts import isolate
 
 KUBERNETES, COREDNS = SOURCE / ".cache/kubernetes/bin", SOURCE / ".cache/coredns/bin"
 require("containerd", "runc", "busybox", "iptables", "/usr/lib/cni/ptp", KUBERNETES / "kubelet", COREDNS / "coredns")
@@ -68,7 +63,9 @@ def init_ends_with_a_ready_node() -> None:
     printed.append(first.sh(f"PATH={BUILD}/tools:$PATH\n{INIT}", timeout=300))
     contains(first.run("nft", "list", "ruleset"), "10.96.0.1 ")
     equal(first.kubectl("get", "nodes", "--no-headers").split()[:3], ["a", "Ready", "control-plane"])
-    contains(first.create("networking.k8s.io/v1", "NetworkPolicy", "p", spec={}), "NetworkPolicy is not enforced")
+    contains(
+        first.create_object("networking.k8s.io/v1", "NetworkPolicy", "p", spec={}), "NetworkPolicy is not enforced"
+    )
 
 
 def snapshot_list_shows_local_files() -> None:
@@ -80,7 +77,7 @@ def snapshot_list_shows_local_files() -> None:
 def pods_have_dns_services_egress_host_ports_and_volumes() -> None:
     for name in "web", "local":
         claim = {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Mi"}}}
-        first.create("v1", "PersistentVolumeClaim", name, spec=claim)
+        first.create_object("v1", "PersistentVolumeClaim", name, spec=claim)
         container = {"volumeMounts": [{"name": "data", "mountPath": "/tmp"}], "securityContext": {"runAsUser": 1000}}
         container["ports"] = [{"containerPort": 8080, "hostPort": 80 if name == "web" else 8080}]
         volume = {"name": "data", "persistentVolumeClaim": {"claimName": name}}

@@ -2,23 +2,19 @@
 """An API server with several workers behaves like one server, and its cache serves what the datastore would."""
 
 import concurrent.futures
-import http.client
 import json
 import os
 import pathlib
-import sys
 import urllib.parse
 
-from harness import SOURCE, Cluster, contains, equal, eventually, main
-
-sys.path.insert(0, str(SOURCE / "test/conformance"))
-from servers import Api
+from harness import Cluster, contains, equal, eventually, main
+from harness.api_servers import api_of
 
 WORKERS = 3
 os.environ["COXSWAIN_API_WORKERS"] = str(WORKERS)
 cluster = Cluster("--members", "1", "--hollow-nodes", "2")
 member = cluster.status()["members"][0]
-first = Api("first", urllib.parse.urlsplit(member["api"]).port, cluster.status())
+first = api_of(cluster)
 # New connections go to the workers in turn.
 apis = [first.new_connection() for _ in range(2 * WORKERS)]
 RBAC = "/apis/rbac.authorization.k8s.io/v1"
@@ -30,9 +26,7 @@ def config_maps(namespace):
 
 
 def watch(path):
-    connection = http.client.HTTPSConnection("127.0.0.1", first.port, context=first.context, timeout=60)
-    connection.request("GET", path)
-    response = connection.getresponse()
+    response = first.stream(path)
     equal(response.status, 200, path)
     return response
 

@@ -15,9 +15,9 @@ import socketserver
 import threading
 import time
 
-from configured_api import NS, ConfiguredApi, bearer, config, kubeconfig, write
 from harness import contains, equal, eventually, main
-from https_server import Json, serve
+from harness.configured_api import NS, ConfiguredApi, bearer, config, kubeconfig, write
+from harness.https_server import Json, serve
 
 ADMISSION = "/apis/admissionregistration.k8s.io/v1"
 CRDS = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions"

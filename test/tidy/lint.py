@@ -19,10 +19,9 @@ import subprocess
 import sys
 import tempfile
 
-ROOT = pathlib.Path(__file__).resolve().parents[2]
-sys.path.insert(0, str(ROOT / "tools"))
-import join_sources
+from tools import join_sources
 
+ROOT = pathlib.Path(__file__).resolve().parents[2]
 RUFF = ROOT / ".cache/ruff/bin/ruff"
 CLANG_FORMAT = ROOT / ".cache/clang_format/clang_format/data/bin/clang-format"
 DPKG_STATUS = pathlib.Path("/var/lib/dpkg/status")
@@ -152,14 +151,14 @@ def ruff(files, _build):
 def mypy(files, build):
     sources = [file for file in files if not file.is_relative_to(ROOT / "test")]
     options = ["--strict", "--allow-untyped-calls", "--follow-imports=silent", "--ignore-missing-imports"]
-    # Otherwise the C++ folders api/ and hosts/ would pass for the Python modules of test/chaos.
-    options.append("--no-namespace-packages")
+    # mypy takes what is on PYTHONPATH for installed libraries, and reports no error in those.
+    command = ["env", "--unset=PYTHONPATH", "MYPYPATH=test", "/usr/bin/mypy", "--no-namespace-packages"]
     # One run for each directory, because scripts in different ones may have the same module name.
     groups = collections.defaultdict(list)
     for file in sources:
         groups[file.parent].append(file)
     options.append(f"--cache-dir={build}/mypy")
-    return "".join(complaints("/usr/bin/mypy", *options, *group) for group in groups.values())
+    return "".join(complaints(*command, *options, *group) for group in groups.values())
 
 
 # Each linter with its program, the files it reads, and a fault that it must report under that name.

@@ -9,9 +9,7 @@ import os
 import pathlib
 import shutil
 import subprocess
-import sys
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "integration"))
 from harness import SOURCE, contains, equal, main, require, scratch
 
 require("apt-get")

@@ -1,10 +1,8 @@
 #!/usr/bin/env python3
 """What `tools/dev test NAME` selects, in the build directory that is the argument."""
 
-import pathlib
 import sys
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "integration"))
 from harness import SOURCE, contains, equal, main, run
 
 LIST = (sys.executable, SOURCE / "tools/run_tests.py", "--list", sys.argv[1])

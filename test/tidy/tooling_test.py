@@ -2,13 +2,9 @@
 """The development tools reject what cannot work before they build, and never count a missing tool as a pass."""
 
 import os
-import pathlib
 import sys
 
-sys.path[:0] = [
-    str(pathlib.Path(__file__).resolve().parents[1] / name) for name in ("integration", "conformance/integration")
-]
-from expectations import Expectations
+from conformance.integration.expectations import Expectations
 from harness import SOURCE, Skip, contains, equal, main, run, scratch
 
 
@@ -48,7 +44,7 @@ def gcc_12_is_rejected_with_the_command_to_use() -> None:
 def a_missing_tool_skips_what_depends_on_it() -> None:
     def output(code: str) -> str:
         env = {"COXSWAIN_SOURCE": scratch(), "COXSWAIN_MAY_SKIP": "1"}
-        return run(sys.executable, "-c", "from harness import *; " + code, env=env, cwd=SOURCE / "test/integration")
+        return run(sys.executable, "-c", "from harness import *; " + code, env=env)
 
     contains(output("kubectl()"), "1..0 # SKIP")
     in_thread = "import threading; t = threading.Thread(target=kubectl); main([t.start, t.join, lambda: 1 / 0])"

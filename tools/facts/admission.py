@@ -3,8 +3,8 @@
 import re
 from collections.abc import Iterator
 
-from modules import Release, find_all, match, without_comments
-from tables import Row
+from tools.facts.modules import Release, find_all, match, without_comments
+from tools.facts.tables import Row
 
 PLUGINS = "kubernetes/pkg/kubeapiserver/options/plugins.go"
 

@@ -5,9 +5,9 @@ import re
 from collections.abc import Callable, Iterable, Iterator
 from functools import partial
 
-import messages
-from modules import FactsError, Release, find_all, without_comments
-from tables import Row
+from tools.facts import messages
+from tools.facts.modules import FactsError, Release, find_all, without_comments
+from tools.facts.tables import Row
 
 # A value to compare, by group and name.
 Inventory = dict[tuple[str, str], str]

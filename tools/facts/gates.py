@@ -4,8 +4,8 @@ import re
 from collections.abc import Iterator
 from typing import Any
 
-from modules import Release, find_all, match, minor, without_comments
-from tables import Row
+from tools.facts.modules import Release, find_all, match, minor, without_comments
+from tools.facts.tables import Row
 
 FEATURE_LIST = "kubernetes/test/compatibility_lifecycle/reference/versioned_feature_list.yaml"
 APISERVER_FEATURES = "apiserver/pkg/features/kube_features.go"

@@ -3,7 +3,7 @@
 import dataclasses
 import re
 
-from modules import match
+from tools.facts.modules import match
 
 COMMENTS = r"(?:[ \t]*//.*\n)*"
 

@@ -5,10 +5,10 @@ import functools
 import re
 from collections.abc import Iterator
 
-import go_types
-from go_types import Declaration
-from modules import FactsError, Release, find_all, match, without_comments
-from tables import Row
+from tools.facts import go_types
+from tools.facts.go_types import Declaration
+from tools.facts.modules import FactsError, Release, find_all, match, without_comments
+from tools.facts.tables import Row
 
 # The stable packages. Of other packages, only the messages that these refer to are read.
 PACKAGES = (

@@ -3,8 +3,8 @@
 from collections.abc import Iterator
 from typing import Any
 
-from modules import FactsError, Release
-from tables import Row
+from tools.facts.modules import FactsError, Release
+from tools.facts.tables import Row
 
 TESTDATA = "kubernetes/plugin/pkg/auth/authorizer/rbac/bootstrappolicy/testdata"
 AGGREGATE = "rbac.authorization.k8s.io/aggregate-to-"

@@ -6,8 +6,8 @@ import re
 from collections.abc import Iterator
 from typing import Any
 
-from modules import FactsError, Release, find_all
-from tables import Row
+from tools.facts.modules import FactsError, Release, find_all
+from tools.facts.tables import Row
 
 DISCOVERY = "kubernetes/api/discovery"
 STORAGE_PATHS = "kubernetes/test/integration/etcd/data.go"

@@ -3,7 +3,7 @@
 import pathlib
 from collections.abc import Iterable
 
-from modules import FactsError, minor
+from tools.facts.modules import FactsError, minor
 
 Row = tuple[str, ...]
 

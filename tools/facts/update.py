@@ -11,15 +11,9 @@ import re
 import sys
 from collections.abc import Callable, Iterable, Iterator
 
-import admission
-import changes
-import gates
-import messages
-import policy
-import resources
-import tables
-from modules import FactsError, Release, Unavailable, minor
-from tables import Row, Table
+from tools.facts import admission, changes, gates, messages, policy, resources, tables
+from tools.facts.modules import FactsError, Release, Unavailable, minor
+from tools.facts.tables import Row, Table
 
 FACTS = pathlib.Path(__file__).resolve().parents[2] / "api/facts"
 # Each table's reader, and the number of leading columns that identify a row.

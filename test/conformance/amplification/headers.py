@@ -7,9 +7,8 @@ import socket
 import ssl
 from collections.abc import Iterator
 
+from conformance.amplification.plane import Plane, Trial
 from harness import SOURCE
-
-from amplification.plane import Plane, Trial
 
 FIELDS, FRAME_BYTES = 12_000, 16384
 HEADERS, RESET, SETTINGS, GOAWAY, CONTINUATION = 1, 3, 4, 7, 9

@@ -6,10 +6,9 @@ import json
 from collections.abc import Iterator, Sequence
 from typing import Any
 
+from conformance.amplification.growth import Map, choices, grown
+from conformance.amplification.plane import Plane, Trial
 from harness import equal, eventually
-
-from amplification.growth import Map, choices, grown
-from amplification.plane import Plane, Trial
 
 ELEMENTS = 3000
 LABELS = Map({"l~": "v"})

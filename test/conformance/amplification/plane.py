@@ -10,10 +10,8 @@ import time
 from collections.abc import Callable
 from typing import Any
 
-from servers import api_of
-
-# isort: split
 from harness import Cluster, eventually
+from harness.api_servers import api_of
 
 # A trial gets the share of its full size, and returns how many bytes it has fed to the control plane.
 Trial = Callable[[float], int]

@@ -10,11 +10,10 @@ import re
 from collections.abc import Iterator
 from typing import Any
 
-import scaling
+from conformance import scaling
+from conformance.amplification.objects import NAMESPACES
+from conformance.amplification.plane import Plane, Trial
 from harness import eventually
-
-from amplification.objects import NAMESPACES
-from amplification.plane import Plane, Trial
 
 Object = dict[str, Any]
 Fields = list[tuple[tuple[Any, ...], Any]]

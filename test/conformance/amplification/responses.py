@@ -6,12 +6,10 @@ import uuid
 from collections.abc import Iterator, Sequence
 from typing import Any
 
-import https_server
-from configured_api import config, kubeconfig, write
-from harness import eventually
-
-from amplification.growth import Map, choices, grown
-from amplification.plane import Plane, Trial
+from conformance.amplification.growth import Map, choices, grown
+from conformance.amplification.plane import Plane, Trial
+from harness import eventually, https_server
+from harness.configured_api import config, kubeconfig, write
 
 GROUP, CUSTOM = "/apis/mock.test/v1", "/apis/a.test/v2/things"
 # The namespace controller lists it.

@@ -12,11 +12,9 @@ import sys
 import tempfile
 import time
 
-import suite
-from expectations import Expectations
-
-# isort: split
-import upstream
+from conformance.integration import suite
+from conformance.integration.expectations import Expectations
+from harness import upstream
 
 BUILD = pathlib.Path(os.environ.get("COXSWAIN_BUILD", suite.SOURCE / "build")).resolve()
 GATES = (suite.SOURCE / "hosts/upstream_flags/feature_gates.tsv").read_text().splitlines()

@@ -5,14 +5,11 @@ import os
 import pathlib
 import re
 import subprocess
-import sys
 
-import patches
+from conformance.integration import patches
+from harness.upstream import LIBRARIES, QUICK_BUILD, VERSION
 
 HERE = pathlib.Path(__file__).resolve().parent
-sys.path.append(str(HERE.parent))
-from upstream import LIBRARIES, QUICK_BUILD, VERSION  # noqa: E402
-
 SOURCE = HERE.parents[2]
 DIRECTORY = SOURCE / ".cache/integration" / VERSION
 PROGRAM = DIRECTORY / "suite"

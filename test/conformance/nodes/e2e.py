@@ -4,11 +4,11 @@ import argparse
 import subprocess
 import sys
 
-from node_host import PACKAGE, start_cluster
+from conformance.nodes.images import Archive, busybox, layer, with_libraries
+from conformance.nodes.node_host import PACKAGE, start_cluster
 from harness import KUBECTL, kubectl_env, run
-from hosts import isolate
-from images import Archive, busybox, layer, with_libraries
-from upstream import program, source
+from harness.namespaces import isolate
+from harness.upstream import program, source
 
 # By a part of their names.
 LEFT_OUT = {

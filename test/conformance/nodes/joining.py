@@ -1,8 +1,9 @@
 #!/usr/bin/env python3
 """Real nodes join by kubeadm and run containers."""
-from real_cluster import BUSYBOX, RealCluster
+from conformance.nodes.node_host import BUSYBOX
+from conformance.nodes.real_cluster import RealCluster
 from harness import contains, equal, eventually, main
-from hosts import isolate
+from harness.namespaces import isolate
 
 SERVE = "hostname >/tmp/index.html; echo serving; httpd -p 8080 -h /tmp; trap exit TERM; sleep 10000 & wait"
 

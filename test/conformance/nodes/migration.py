@@ -11,15 +11,15 @@ import re
 import shutil
 import types
 
-from real_cluster import BUSYBOX, PAUSE, WAIT, Node, RealCluster
-
-# isort: split
-import cert_manager_parts as cert_manager
-import kubeadm_cluster as cluster
+from conformance.nodes.images import Archive, busybox, layer, with_libraries
+from conformance.nodes.node_host import BUSYBOX, WAIT
+from conformance.nodes.real_cluster import PAUSE, Node, RealCluster
+from conformance.operators import cert_manager_parts as cert_manager
+from conformance.operators.programs import QUICKLY, go
 from harness import SOURCE, contains, equal, eventually, kubectl_env, main, run
-from images import Archive, busybox, layer, with_libraries
-from kubeadm_cluster import DISKS, KUBECONFIG, OWN, documented, execute, file_of, kubectl, on_each
-from programs import QUICKLY, go
+from harness import kubeadm_cluster as cluster
+from harness.kubeadm_cluster import KUBECONFIG, documented, execute, file_of, kubectl, on_each
+from harness.namespaces import DISKS, OWN
 
 parser = argparse.ArgumentParser(description=__doc__)
 parser.add_argument("--pods", type=int, default=0, help="unscheduled pods to store before the second migration")

@@ -13,11 +13,9 @@ import time
 from collections.abc import Iterator
 from typing import Any
 
-TESTS = pathlib.Path(__file__).resolve().parents[2]
-sys.path[:0] = [str(TESTS / folder) for folder in ("integration", "chaos", "conformance", "conformance/operators")]
-from harness import COXCTL, SOURCE, Skip, contains, eventually, kubectl, require, run
-from hosts import DISKS, OWN, Host
-from images import Archive, busybox, layer
+from conformance.nodes.images import Archive, busybox, layer
+from harness import SOURCE, Skip, contains, eventually, require, run
+from harness.namespaces import DISKS, OWN, NamespaceHost
 
 PACKAGE = SOURCE / os.environ.get("COXSWAIN_NODE_PACKAGE", ".cache/node/package/usr/lib/coxswain-node")
 STATE = "/var/lib/coxswain-worker"
@@ -62,7 +60,7 @@ def own_control_groups() -> Iterator[tuple[str, str, str, pathlib.Path]]:
             yield where, kind, names or "rw", pathlib.Path(where + own[names])
 
 
-class NodeHost(Host):
+class NodeHost(NamespaceHost):
     """It has its own /etc, /var/lib and the like, and takes control groups below this process's for the machine's."""
 
     def __init__(self, name: str, number: int) -> None:
@@ -76,10 +74,11 @@ class NodeHost(Host):
             for file in ("cpuset.cpus", "cpuset.mems") if options == "cpuset" else ():
                 (self.groups[-1] / file).write_text((parent / file).read_text())
         super().__init__(name, number, disk_mb=4096)
+        self.dir, self.env = self.disk / "etc/coxswain", {}
 
-    def _inside(self, command: Any) -> list[str]:
+    def inside(self, command: Any) -> list[str]:
         enter = "".join(f"echo $$ >{group}/cgroup.procs; " for group in self.groups)
-        return ["sh", "-ec", enter + 'exec unshare --cgroup "$@"', "sh", *super()._inside(command)]
+        return ["sh", "-ec", enter + 'exec unshare --cgroup "$@"', "sh", *super().inside(command)]
 
     def power_on(self) -> None:
         super().power_on()
@@ -114,15 +113,8 @@ class NodeHost(Host):
     def write(self, path: str, text: str) -> None:
         self.run("sh", "-c", 'mkdir -p "${0%/*}" && cat >"$0"', path, stdin=text)
 
-    def coxctl(self, *args: object, **how: Any) -> Any:
-        return self.run(COXCTL, *args, timeout=300, **how)
-
-    @property
-    def kubeconfig(self) -> pathlib.Path:
-        return self.disk / "etc/coxswain/admin.kubeconfig"
-
     def kubectl(self, *args: object, **how: Any) -> Any:
-        return kubectl(*args, config=str(self.kubeconfig), timeout=200, **how)
+        return super().kubectl(*args, timeout=200, **how)
 
     def field(self, path: str, *what: str) -> Any:
         return self.kubectl("get", *what, f"-o=jsonpath={{{path}}}")
@@ -184,13 +176,15 @@ class NodeHost(Host):
             "sideEffects": "None",
             "admissionReviewVersions": ["v1"],
         }
-        self.create("admissionregistration.k8s.io/v1", "ValidatingWebhookConfiguration", "hook", webhooks=[hook])
+        self.create_object("admissionregistration.k8s.io/v1", "ValidatingWebhookConfiguration", "hook", webhooks=[hook])
 
     def call_webhook(self) -> None:
         fields = {"metadata": {"generateName": "a", "labels": {"hooked": ""}}, "data": {"a": "x" * 300_000}}
-        eventually("it is called", lambda: "by the webhook" in self.create("v1", "ConfigMap", "", **fields), 90, 0.5)
+        eventually(
+            "it is called", lambda: "by the webhook" in self.create_object("v1", "ConfigMap", "", **fields), 90, 0.5
+        )
 
-    def create(self, version: str, kind: str, name: str, **fields: object) -> Any:
+    def create_object(self, version: str, kind: str, name: str, **fields: object) -> Any:
         text = json.dumps({"apiVersion": version, "kind": kind, "metadata": {"name": name}, **fields})
         return self.kubectl("create", "--validate=false", "-f-", stdin=text, errors=True)
 

@@ -1,14 +1,14 @@
-"""A whole cluster on hosts made of namespaces (test/chaos): three masters behind two load balancers, and nodes with containerd and upstream's kubelet, kube-proxy
+"""A whole cluster on hosts made of namespaces (test/harness/ha_cluster.py): three masters behind two load balancers, and nodes with containerd and upstream's kubelet, kube-proxy
 and CoreDNS, joined by kubeadm. It has no way out of this machine, and changes none of its settings."""
 import json
 import os
 import subprocess
 
-from node_host import BUSYBOX, PACKAGE, WAIT, NodeHost
-from cluster import Cluster
+from conformance.nodes.images import Archive, busybox, layer, with_libraries
+from conformance.nodes.node_host import BUSYBOX, PACKAGE, WAIT, NodeHost
 from harness import SOURCE, eventually, kubectl
-from hosts import DISKS, Host
-from images import Archive, busybox, layer, with_libraries
+from harness.ha_cluster import Cluster
+from harness.namespaces import DISKS, NamespaceHost
 
 NODE_PROGRAMS = SOURCE / ".cache/kubernetes/bin"
 PODS = "10.244.0.0/16"
@@ -85,7 +85,7 @@ class RealCluster(Cluster):
         ipam = {"type": "host-local", "ranges": [[{"subnet": addresses}]], "routes": [{"dst": "0.0.0.0/0"}]}
         plugins = [{"type": "ptp", "ipam": ipam}, {"type": "portmap", "capabilities": {"portMappings": True}}]
         node.write("/etc/cni/net.d/pods.conflist", json.dumps({"cniVersion": "0.3.1", "name": "pods", "plugins": plugins}))
-        for host in Host.all.values():
+        for host in NamespaceHost.all.values():
             if host is not node:
                 host.run("ip", "route", "add", addresses, "via", node.address)
 

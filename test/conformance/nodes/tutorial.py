@@ -11,12 +11,10 @@ import shutil
 import socket
 import subprocess
 
-from node_host import DISKS, STATE, WAIT
-
-# isort: split
+from conformance.nodes.images import Archive, busybox, layer
+from conformance.nodes.node_host import STATE, WAIT
 from harness import BUILD, SOURCE, Failure, contains, equal, eventually, main, run
-from hosts import isolate
-from images import Archive, busybox, layer
+from harness.namespaces import DISKS, isolate
 
 DEBIAN = SOURCE / ".cache/debian-13"
 BLOCKS = re.findall(r"^```sh\n(.*?)^```", (SOURCE / "docs/tutorial.md").read_text(), re.M | re.S)

@@ -5,13 +5,11 @@ import json
 import shutil
 import time
 
-from node_host import DISKS, NodeHost, PACKAGE, STATE, start_cluster
-
-# isort: split
+from conformance.nodes.images import Archive, layer, with_libraries
+from conformance.nodes.node_host import PACKAGE, STATE, NodeHost, start_cluster
+from conformance.operators.programs import installed, module
 from harness import COXCTL, contains, equal, eventually, main
-from hosts import NETWORK, isolate
-from images import Archive, layer, with_libraries
-from programs import installed, module
+from harness.namespaces import DISKS, NETWORK, isolate
 
 METRICS_SERVER, METRICS_VERSION = "sigs.k8s.io/metrics-server", "v0.8.0"
 
@@ -136,7 +134,7 @@ def the_hosts_runtime_and_another_network_can_be_used() -> None:
     eventually("it runs", lambda: first.run("ctr", "version"))
     first.coxctl("init", "--worker", "--set=pod-network: external", "--runtime-socket=/run/containerd/containerd.sock")
     contains(first.kubectl("get", "nodes"), "NotReady")
-    equal("enforced" in first.create("networking.k8s.io/v1", "NetworkPolicy", "p", spec={}), False)
+    equal("enforced" in first.create_object("networking.k8s.io/v1", "NetworkPolicy", "p", spec={}), False)
     use_own_plugin(first)
     first.serve("own")
     contains(first.field(".status.podIP", "pod/own"), "10.244.9.")

@@ -4,15 +4,12 @@
 import atexit
 import base64
 import json
-import pathlib
 import subprocess
-import sys
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "integration"))
 from harness import COXSWAIN, SOURCE, contains, equal, main
-from host_cluster import API_PORT, ROOT, Node, start
+from harness.loopback import API_PORT, ROOT, LoopbackHost, start
 
-node = Node("cp", 11)
+node = LoopbackHost("cp", 11)
 WORKLOADS = "daemonset/kube-proxy", "deployment/coredns"
 INSTALL = "addons", "install", "--image-repository=registry.example"
 kubelets: list[subprocess.Popen[bytes]] = []

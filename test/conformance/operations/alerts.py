@@ -3,18 +3,15 @@
 
 import atexit
 import json
-import pathlib
 import subprocess
-import sys
 from typing import Any
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "integration"))
 from harness import SOURCE, equal, eventually, free_port, main, run
-from host_cluster import ROOT, Node, start
+from harness.loopback import ROOT, LoopbackHost, start
 
 FILES = SOURCE / "packaging/monitoring"
 METRICS, PROMETHEUS = (f"127.0.0.1:{free_port()}" for _ in range(2))
-node = Node("a", 11)
+node = LoopbackHost("a", 11)
 
 
 def query(expression: str) -> list[Any]:

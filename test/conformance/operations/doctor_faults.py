@@ -2,15 +2,13 @@
 """Faults of hosts and of their network. coxctl doctor must name each, and its cures must end it."""
 
 import json
-import pathlib
 import re
 import shutil
 import subprocess
 import sys
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "integration"))
-from harness import contains, equal, eventually, main, run
-from host_lab import SHARED, VIP, LabHost, cure_all, hosts, isolate, nodes, start
+from harness import contains, equal, eventually, main, namespaces, run
+from harness.host_lab import SHARED, VIP, LabHost, cure_all, isolate, nodes, start
 
 isolate()
 a, b, c = nodes
@@ -85,7 +83,7 @@ def a_leftover_vip_and_a_forgotten_load_balancer() -> None:
     spare.run("ip", "address", "add", vip + "/24", "dev", "eth0")
     names("remove it there with ip address del")
     spare.run("ip", "address", "del", vip + "/24", "dev", "eth0")
-    router = hosts.Host("router", 50)
+    router = namespaces.NamespaceHost("router", 50)
     config = (a.dir / "state/vip/keepalived/config").read_text()
     same = "".join(re.findall(r"^ *(?:version|virtual_router_id|advert_int|interface) .*\n", config, re.M))
     (SHARED / "router").write_text(
@@ -94,7 +92,7 @@ def a_leftover_vip_and_a_forgotten_load_balancer() -> None:
     )
     router.start("keepalived", "--dont-fork", "-f", SHARED / "router")
     names("Stop keepalived on any other host")
-    router.send("TERM", "keepalived")
+    router.pkill("TERM", "keepalived")
     cure_all(a)
 
 
@@ -146,7 +144,7 @@ def restore_until_m3_prepares() -> "subprocess.Popen[bytes]":
 
 def a_restore_that_loses_a_member_before_its_commit() -> None:
     restore = restore_until_m3_prepares()
-    c.send("KILL", "coxswain")
+    c.pkill("KILL", "coxswain")
     equal(restore.wait(), 1)
     names("coxctl restore --in-place is still running, or was interrupted")
     cure_all(a)
@@ -190,7 +188,7 @@ def strangers_on_the_api_port_and_on_the_vip() -> None:
     names(f"any other program that listens on {b.address}:6443")
     b.power_off()
     cure_all(a)
-    stranger = hosts.Host("stranger", 9)
+    stranger = namespaces.NamespaceHost("stranger", 9)
     greet = "; ".join(f"echo >/dev/udp/{node.address}/9" for node in nodes)
     stranger.start("bash", "-c", f"while sleep 0.3; do ip neighbor flush all; {greet}; done")
     names("another host uses that address")
@@ -315,7 +313,7 @@ def a_restore_into_another_subnet() -> None:
 def a_recovery_on_a_dedicated_disk() -> None:
     data = a.dir / "state/data"
     a.shell(f"mkdir -p {data}; mount -t tmpfs data {data}; mkdir {data}/lost+found; touch {a.dir}/encryption.yaml")
-    a.begin("init")
+    a.create("init")
     b.join(a)
     b.power_off()
     eventually("the last resort", lambda: "coxctl recover" in str(a.diagnosis()))
@@ -328,7 +326,7 @@ def a_recovery_on_a_dedicated_disk() -> None:
 def a_rolled_back_data_directory_and_a_dedicated_log_disk() -> None:
     a.power_off()
     a.boot()
-    a.begin("init")
+    a.create("init")
     a.save_disk()
     (SHARED / "spec").write_text("event-ttl: 2h\n")
     a.coxctl("config", "apply", SHARED / "spec")

@@ -3,15 +3,12 @@
 
 import json
 import os
-import pathlib
-import sys
 import time
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "integration"))
 from harness import contains, equal, eventually, main
-from host_cluster import Node, start
+from harness.loopback import LoopbackHost, start
 
-a, b, c = nodes = [Node(name, 11 + i) for i, name in enumerate("abc")]
+a, b, c = nodes = [LoopbackHost(name, 11 + i) for i, name in enumerate("abc")]
 CRASHES = [f"handling a change of {kind} default/poison" for kind in ("Pod", "Deployment", "Service")]
 HOLDERS = ["handling a change of " + name for name in ("Node bad", "ResourceClaim default/bad", "Pod default/db-0")]
 ONE = "deployment-controller: handling a change of Deployment default/shop"

@@ -3,16 +3,13 @@
 
 import datetime
 import json
-import pathlib
 import signal
-import sys
 import time
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "integration"))
 from harness import equal, main
-from host_cluster import Node, start
+from harness.loopback import LoopbackHost, start
 
-a, b = Node("a", 11), Node("b", 12)
+a, b = LoopbackHost("a", 11), LoopbackHost("b", 12)
 
 
 def renewal_does_not_wait_for_a_quorum() -> None:

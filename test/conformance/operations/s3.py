@@ -6,25 +6,21 @@ import base64
 import http.client
 import json
 import os
-import pathlib
 import re
 import signal
 import socket
 import subprocess
-import sys
 import time
 import urllib.parse
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "integration"))
-import https_server
-from harness import SOURCE, contains, equal, eventually, main, require, run
-from host_cluster import ROOT, Node, replaced, start
+from harness import SOURCE, contains, equal, eventually, https_server, main, require, run
+from harness.loopback import ROOT, LoopbackHost, replaced, start
 
 S3_PORT = 8333
 KEY, SECRET = "test-key", "test/secret+1"
 URL = "s3://backups/my cluster+1"
 CREDENTIALS = ROOT / "credentials"
-node = Node("cp", 11)
+node = LoopbackHost("cp", 11)
 requests: list[str] = []
 # A request that matches a pattern gets the next of its statuses. 0 drops the connection, and 1 hangs.
 faults: dict[str, list[int]] = {}
@@ -204,7 +200,7 @@ def a_missed_snapshot_is_saved_and_a_lost_upload_is_repeated() -> None:
 def a_proxy_gets_the_virtual_host() -> None:
     with socket.create_server(("127.0.0.1", 0)) as proxy:
         proxy.settimeout(30)
-        client = Node("client", 13)
+        client = LoopbackHost("client", 13)
         client.env.update(AWS_ACCESS_KEY_ID=KEY, AWS_SECRET_ACCESS_KEY=SECRET, NO_PROXY="none")
         client.env["HTTPS_PROXY"] = f"http://127.0.0.1:{proxy.getsockname()[1]}"
         client.in_background(
@@ -233,7 +229,7 @@ def a_hung_upload_does_not_delay_a_shutdown() -> None:
 
 
 def an_empty_host_restores_with_credentials_from_the_environment() -> None:
-    new = Node("new", 12)
+    new = LoopbackHost("new", 12)
     command = ("restore", uploads()[-1], "--cluster-key", node.dir / "cluster.key")
     flags = [f"--{key}={value}" for key, value in SERVER.items()]
     new.env.update(AWS_ACCESS_KEY_ID="", AWS_SESSION_TOKEN="")

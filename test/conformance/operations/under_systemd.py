@@ -2,13 +2,10 @@
 """The VIP's service, and the agent's operations inside the server's sandbox, with systemd as PID 1."""
 
 import json
-import pathlib
 import shutil
-import sys
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "integration"))
 from harness import COXCTL, COXSWAIN, contains, equal, eventually, main, run
-from package_test import Machine, root
+from harness.machine_copy import Machine, root
 
 machine = Machine()
 KUBECTL = "/mnt/kubectl --kubeconfig /etc/coxswain/admin.kubeconfig"

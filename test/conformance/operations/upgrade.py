@@ -6,13 +6,11 @@ import os
 import pathlib
 import re
 import shutil
-import sys
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "integration"))
 from harness import COXCTL, COXSWAIN, contains, equal, main, run
-from host_cluster import ROOT, Node, start
+from harness.loopback import ROOT, LoopbackHost, start
 
-a, b, c = nodes = [Node(name, 11 + i) for i, name in enumerate("abc")]
+a, b, c = nodes = [LoopbackHost(name, 11 + i) for i, name in enumerate("abc")]
 NEW = run(COXSWAIN, "--version").split()[1]
 EARLIER = pathlib.Path(os.environ.get("COXSWAIN_EARLIER", ROOT))
 STOP = f"export COXSWAIN_HOST_DIR={ROOT}/$NODE_NAME && {COXCTL} stop"

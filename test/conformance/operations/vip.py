@@ -8,21 +8,16 @@ import shutil
 import sys
 import time
 
-sys.path[:0] = [str(pathlib.Path(__file__).resolve().parents[2] / name) for name in ("chaos", "integration")]
-import hosts
-from cluster import FLOATING, PROGRAMS, Master
-from harness import COXCTL, COXSWAIN, contains, equal, eventually, kubectl, main, run
+from harness import COXCTL, COXSWAIN, contains, equal, eventually, kubectl, main, namespaces, run
+from harness.ha_cluster import PROGRAMS, Master
+from harness.namespaces import FLOATING
 
-hosts.isolate()
+namespaces.isolate()
 PROGRAMS.mkdir()
 for program in COXCTL, COXSWAIN:
     shutil.copy(program, PROGRAMS)
 a, b, c = nodes = [Master(f"m{i}", 10 + i) for i in (1, 2, 3)]
-KUBECONFIG, BACKUP = hosts.DISKS / "admin.kubeconfig", hosts.DISKS / "backup.db"
-
-
-def join(node: Master, other: Master) -> None:
-    node.begin(*other.coxctl("token", "create").split()[1:])
+KUBECONFIG, BACKUP = namespaces.DISKS / "admin.kubeconfig", namespaces.DISKS / "backup.db"
 
 
 def read_through_vip() -> str:
@@ -61,13 +56,13 @@ def bad_addresses_change_nothing() -> None:
 
 
 def init_and_join() -> None:
-    a.begin("init", "--vip", FLOATING)
+    a.create("init", "--vip", FLOATING)
     shutil.copy(a.dir / "admin.kubeconfig", KUBECONFIG)
     contains(KUBECONFIG.read_text(), FLOATING)
     kubectl("create", "namespace", "kept", config=str(KUBECONFIG))
     contains(b.coxctl("init", "--vip", FLOATING, check=False)[1], "already uses it")
-    join(b, a)
-    join(c, a)
+    b.join(a)
+    c.join(a)
     served_by(a, b, c)
     equal("haproxy-config" in a.coxctl("runbook"), False)
 
@@ -85,11 +80,11 @@ def the_holder_loses_power() -> None:
 
 def a_node_without_its_peers_gives_the_vip_up() -> None:
     holder = next(node for node in nodes if node.has_address())
-    hosts.cut([holder], nodes)
-    hosts.cut(nodes, [holder])
+    namespaces.cut([holder], nodes)
+    namespaces.cut(nodes, [holder])
     eventually("it has given it up", lambda: not holder.has_address())
     eventually("another node serves the VIP", read_through_vip, 10)
-    hosts.mend()
+    namespaces.mend()
     served_by(a, b, c)
 
 
@@ -108,8 +103,8 @@ def killed_processes_return_or_are_named() -> None:
 
 def hung_processes_are_named_and_replaced() -> None:
     holder, other, here = sorted(nodes, key=lambda node: not node.has_address())
-    holder.send("STOP", "keepalived")
-    other.send("STOP", "haproxy")
+    holder.pkill("STOP", "keepalived")
+    other.pkill("STOP", "haproxy")
     for node, name in (holder, "keepalived"), (other, "haproxy"):
         text = f"{node.name} cannot serve the VIP: {name} does not respond"
         eventually(text, lambda text=text: text in here.coxctl("doctor", check=False)[1])
@@ -169,23 +164,23 @@ def leave_recover_and_restore() -> None:
     a.coxctl("leave", "--force")
     b.coxctl("recover")
     served_by(b)
-    join(a, b)
+    a.join(b)
     served_by(a, b)
     key = (a.dir / "cluster.key").read_text().strip()
     for node in a, b:
         node.coxctl("leave", "--force")
-    c.begin("restore", BACKUP, "--cluster-key", key)
-    join(a, c)
+    c.create("restore", BACKUP, "--cluster-key", key)
+    a.join(c)
     served_by(a, c)
 
 
 def a_cluster_without_a_vip_gets_one() -> None:
     for node in a, c:
         node.coxctl("leave", "--force")
-    a.begin("init")
-    join(b, a)
-    (hosts.DISKS / "spec.yaml").write_text(a.coxctl("config", "get") + f"vip: {FLOATING}\n")
-    a.coxctl("config", "apply", hosts.DISKS / "spec.yaml")
+    a.create("init")
+    b.join(a)
+    (namespaces.DISKS / "spec.yaml").write_text(a.coxctl("config", "get") + f"vip: {FLOATING}\n")
+    a.coxctl("config", "apply", namespaces.DISKS / "spec.yaml")
     for node in a, b:
         node.start_again()
     a.coxctl("certs", "renew", "--add-name", FLOATING)
@@ -222,11 +217,11 @@ def an_ipv6_vip() -> None:
 def a_joining_node_inherits_the_wildcard_that_kube_vip_needs() -> None:
     for node in a, b:
         node.coxctl("leave", "--force")
-    a.begin("init")
+    a.create("init")
     config = a.dir / "config.yaml"
     config.write_text(re.sub("listen-api: .*", "listen-api: 0.0.0.0:6443", config.read_text()))
     a.coxctl("restart")
-    join(b, a)
+    b.join(a)
     equal(b.run("curl", "-s", "--cacert", b.dir / "ca.crt", "https://127.0.0.1:6443/readyz"), "ok")
 
 

@@ -4,8 +4,8 @@ import base64
 import json
 import pathlib
 
-from cert_manager_parts import NAMESPACE, helm, install, prepare, start
-from programs import apart
+from conformance.operators.cert_manager_parts import NAMESPACE, helm, install, prepare, start
+from conformance.operators.programs import apart
 from harness import Cluster, contains, equal, eventually, main, run, scratch
 
 

@@ -2,7 +2,7 @@
 import pathlib
 import re
 
-from programs import CACHE, QUICKLY, Program, as_account, go, lead_here, module
+from conformance.operators.programs import CACHE, QUICKLY, Program, as_account, go, lead_here, module
 from harness import KUBECTL, eventually, kubectl_env, run
 
 MODULE, VERSION = "github.com/cert-manager/cert-manager", "v1.21.3"

@@ -3,9 +3,7 @@
 import json
 import pathlib
 
-from programs import CACHE, QUICKLY, Program, apart, go, module
-
-# isort: split
+from conformance.operators.programs import CACHE, QUICKLY, Program, apart, go, module
 from harness import Cluster, equal, eventually, main
 
 BINARY = CACHE / "bin/cloud-controller-manager"

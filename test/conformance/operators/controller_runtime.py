@@ -4,7 +4,7 @@ import os
 import subprocess
 import sys
 
-from programs import QUICKLY, apart, envtest_assets, go, module
+from conformance.operators.programs import QUICKLY, apart, envtest_assets, go, module
 
 MODULE, VERSION = "sigs.k8s.io/controller-runtime", "v0.25.3"
 # These download an old kube-apiserver.

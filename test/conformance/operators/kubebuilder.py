@@ -5,8 +5,20 @@ import pathlib
 import shutil
 import sys
 
-from cert_manager_parts import MODULE as CERT_MANAGER, VERSION as CERT_MANAGER_VERSION
-from programs import CACHE, LONG_S, Program, apart, as_account, envtest_assets, go, installed, lead_here, module
+from conformance.operators.cert_manager_parts import MODULE as CERT_MANAGER
+from conformance.operators.cert_manager_parts import VERSION as CERT_MANAGER_VERSION
+from conformance.operators.programs import (
+    CACHE,
+    LONG_S,
+    Program,
+    apart,
+    as_account,
+    envtest_assets,
+    go,
+    installed,
+    lead_here,
+    module,
+)
 from harness import BUILD, KUBECTL, Cluster, contains, equal, eventually, free_port, main, run, scratch
 
 VERSION = "v4.16.0"

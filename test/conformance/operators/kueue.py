@@ -1,16 +1,14 @@
 #!/usr/bin/env python3
 """Kueue, installed by its chart, runs in a pod of a real node and admits jobs as their quota allows."""
 import json
-import pathlib
-import sys
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "nodes"))
-from real_cluster import BUSYBOX, RealCluster  # noqa: E402
-from cert_manager_parts import HELM  # noqa: E402
-from harness import equal, eventually, kubectl_env, main, run  # noqa: E402
-from hosts import isolate  # noqa: E402
-from images import Archive, layer, with_libraries  # noqa: E402
-from programs import installed, module  # noqa: E402
+from conformance.nodes.images import Archive, layer, with_libraries
+from conformance.nodes.node_host import BUSYBOX
+from conformance.nodes.real_cluster import RealCluster
+from conformance.operators.cert_manager_parts import HELM
+from conformance.operators.programs import installed, module
+from harness import equal, eventually, kubectl_env, main, run
+from harness.namespaces import isolate
 
 MODULE, VERSION = "sigs.k8s.io/kueue", "v0.17.0"
 IMAGE = {"repository": "example.test/kueue", "tag": VERSION, "pullPolicy": "Never"}

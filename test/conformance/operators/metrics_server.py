@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 """metrics-server, installed by its manifests, tells `kubectl top` and autoscalers what pods use."""
-from programs import Program, apart, as_account, installed, lead_here, module
+from conformance.operators.programs import Program, apart, as_account, installed, lead_here, module
 from harness import Cluster, equal, eventually, free_port, main, scratch
 
 MODULE, VERSION = "sigs.k8s.io/metrics-server", "v0.8.0"

@@ -7,8 +7,7 @@ import shutil
 import subprocess
 import sys
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "integration"))
-from harness import BUILD, KUBECTL, SOURCE, eventually, free_port, run, scratch  # noqa: E402
+from harness import BUILD, KUBECTL, SOURCE, eventually, free_port, run, scratch
 
 CACHE = SOURCE / ".cache/operators"
 # A first build compiles all of Kubernetes' client.

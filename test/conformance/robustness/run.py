@@ -15,13 +15,11 @@ import sys
 import time
 from collections.abc import Callable
 
+from harness import SOURCE, Failure, contains, equal, eventually, main, run
+from harness.network import Network
+from harness.stores import Store, coxctl, endpoints, hashes, root, running, wait_for_voters
+
 HERE = pathlib.Path(__file__).resolve().parent
-sys.path.insert(0, str(HERE.parents[1] / "integration"))
-
-from harness import SOURCE, Failure, contains, equal, eventually, main, run  # noqa: E402
-from network import Network  # noqa: E402
-from stores import Store, coxctl, endpoints, hashes, root, running, wait_for_voters  # noqa: E402
-
 WORK = SOURCE / ".cache/robustness"
 TRAFFIC = ("kubernetes", "lease", "put", "delete", "create-delete")
 FAULT_SECONDS = 1.5

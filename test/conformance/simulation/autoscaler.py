@@ -4,8 +4,9 @@ import collections
 import json
 import time
 
-from clusters import TAINT, anti_affinity, daemon_set, manifest, pdb, pool, spread, workload
-from live import HOST, SOURCE, Failure, LiveCluster, as_list, eventually, print_row, simulate
+from conformance.simulation.clusters import TAINT, anti_affinity, daemon_set, manifest, pdb, pool, spread, workload
+from conformance.simulation.live import HOST, LiveCluster, as_list, print_row, simulate
+from harness import SOURCE, Failure, eventually
 
 PROGRAM = SOURCE / ".cache/cluster-autoscaler/cluster-autoscaler"
 COLUMNS = ["Pool", "Live nodes at the checkpoints", "Simulated, for each distinct result"]

@@ -10,9 +10,10 @@ import pathlib
 import subprocess
 from collections.abc import Iterable, Iterator
 
-from clusters import ZONES, database, manifest, pdb, pool, spread, workload
-from failures import WEBHOOK_KIND, Reviewer, serve_webhook
-from live import HOST, ZONE, LiveCluster, as_list, eventually, print_row
+from conformance.simulation.clusters import ZONES, database, manifest, pdb, pool, spread, workload
+from conformance.simulation.failures import WEBHOOK_KIND, Reviewer, serve_webhook
+from conformance.simulation.live import HOST, ZONE, LiveCluster, as_list, print_row
+from harness import eventually
 
 TRIALS = {"zone": "zone a fails", "drain": "pool general is upgraded"}
 CASES = list(TRIALS)
@@ -67,8 +68,8 @@ class Endpoints:
 
 def install(cluster: LiveCluster) -> None:
     def is_ready() -> bool:
-        pods = cluster.api.get("/api/v1/pods")["items"]
-        sets = cluster.api.get("/apis/apps/v1/statefulsets")["items"]
+        pods = cluster.api.read("/api/v1/pods")["items"]
+        sets = cluster.api.read("/apis/apps/v1/statefulsets")["items"]
         return all(pod["status"]["phase"] == "Running" for pod in pods) and all(
             one["status"].get("readyReplicas") == one["spec"]["replicas"] for one in sets
         )

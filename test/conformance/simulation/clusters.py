@@ -2,7 +2,7 @@
 
 import random
 
-from live import HOST, ZONE
+from conformance.simulation.live import HOST, ZONE
 
 ZONES = ["a", "b", "c"]
 SIDECAR_CPU = 300

@@ -10,7 +10,9 @@ import shutil
 import time
 
 import yaml
-from live import SOURCE, LiveCluster, print_row, simulate
+
+from conformance.simulation.live import LiveCluster, print_row, simulate
+from harness import SOURCE
 
 EXAMPLES = ["zone-outage/scenario", "pool-upgrade/scenario", "batch/spread", "batch/pack"]
 CASES = [f"{plane}/{example}" for example in EXAMPLES for plane in ("coxswain", "upstream")]
@@ -40,7 +42,7 @@ def record(case, directory, options):
 
     def counts(at):
         cluster.sleep_until(at)
-        pods = [pod for pod in cluster.api.get("/api/v1/pods")["items"] if "deletionTimestamp" not in pod["metadata"]]
+        pods = [pod for pod in cluster.api.read("/api/v1/pods")["items"] if "deletionTimestamp" not in pod["metadata"]]
         found = collections.Counter([pod["status"]["phase"].lower() + "Pods" for pod in pods])
         found.update(list(disrupted.values()))
         return [found[name] for name in COUNTS]

@@ -11,8 +11,9 @@ import ssl
 import threading
 import time
 
-from clusters import SIDECAR_CPU, VICTIM, container, generate, manifest
-from live import LiveCluster, eventually, print_row, seconds, simulate
+from conformance.simulation.clusters import SIDECAR_CPU, VICTIM, container, generate, manifest
+from conformance.simulation.live import LiveCluster, print_row, seconds, simulate
+from harness import eventually
 
 CASES = [str(seed) for seed in range(1, 21)]
 COLUMNS = ["Cluster", "Live", "Simulated, by seed", "Differences"]
@@ -116,7 +117,7 @@ class Judge:
 
 def roll_out(cluster, objects):
     def is_ready():
-        judge.observe_pods(cluster.api.get("/api/v1/pods")["items"])
+        judge.observe_pods(cluster.api.read("/api/v1/pods")["items"])
         return judge.ready == judge.desired and all(map(judge.serves, judge.pods))
 
     judge = Judge(objects)
@@ -131,7 +132,7 @@ def record(case, directory, options):
         inject_sidecars(cluster)
         roll_out(cluster, objects[:-1])
         roll_out(cluster, objects[-1:])
-        at_risk = cluster.api.get("/api/v1/pods?labelSelector=app=" + objects[-2]["metadata"]["name"])["items"]
+        at_risk = cluster.api.read("/api/v1/pods?labelSelector=app=" + objects[-2]["metadata"]["name"])["items"]
         cluster.kubectl("label", "node", at_risk[0]["spec"]["nodeName"], VICTIM)
         (directory / "dump.yaml").write_text(cluster.dump())
         failure = scenario["steps"][0].get("fail")

@@ -7,16 +7,13 @@ import http.client
 import json
 import pathlib
 import subprocess
-import sys
 import tempfile
 import threading
 import time
 
 import yaml
 
-SOURCE = pathlib.Path(__file__).resolve().parents[3]
-sys.path += [str(SOURCE / "bench"), str(SOURCE / "test/integration")]
-from cluster_planes import Api, Coxswain, Upstream, write_kubeconfig
+from bench.cluster_planes import Coxswain, Upstream, write_kubeconfig
 from harness import BUILD, COXSWAIN, Failure, eventually, kubectl
 
 HOST, ZONE = "kubernetes.io/hostname", "topology.kubernetes.io/zone"
@@ -69,7 +66,7 @@ class LiveCluster(contextlib.ExitStack):
         self.callback(plane.close)
         with starting:
             access = plane.start()
-        self.api = Api(access)
+        self.api = access.client()
         self.kubeconfig = str(write_kubeconfig(access, access.admin_pair, self.directory / "kubeconfig"))
         flags = {
             "adopt": HOST,
@@ -97,7 +94,7 @@ class LiveCluster(contextlib.ExitStack):
         return self.kubectl("get", "all,nodes,ns,controllerrevisions,pdb,pc,pv,pvc,sc", "-A", "-o", "yaml")
 
     def nodes(self, selector=""):
-        return self.api.get("/api/v1/nodes?labelSelector=" + selector)["items"]
+        return self.api.read("/api/v1/nodes?labelSelector=" + selector)["items"]
 
     def now(self):
         return time.monotonic() - self.zero
@@ -107,7 +104,7 @@ class LiveCluster(contextlib.ExitStack):
 
     def watch(self, path, observe):
         """Calls observe(objects) immediately, and on another thread after each change."""
-        listed = self.api.get(path)
+        listed = self.api.read(path)
         objects = {one["metadata"]["uid"]: one for one in listed["items"]}
         observe(objects.values())
         connection = http.client.HTTPSConnection(self.api.address, context=self.api.context)
@@ -155,7 +152,7 @@ class LiveCluster(contextlib.ExitStack):
 
     def addNodes(self, count, **pool):
         for index in range(count):
-            self.api.call("POST", "/api/v1/nodes", self.new_node(index, **pool))
+            self.api.until_done("POST", "/api/v1/nodes", self.new_node(index, **pool))
 
     def fail(self, selector):
         self.kubectl("annotate", "nodes", "-l", selector, "hollow/failed=true")
@@ -190,7 +187,7 @@ class LiveCluster(contextlib.ExitStack):
             template = {"metadata": {"annotations": {"hollow/run-for": row["duration"]}}, "spec": pod}
             spec = {"parallelism": int(row["pods"]), "completions": int(row["pods"]), "template": template}
             job = {"metadata": {"generateName": "job-"}, "spec": spec}
-            self.api.call("POST", "/apis/batch/v1/namespaces/default/jobs", job)
+            self.api.until_done("POST", "/apis/batch/v1/namespaces/default/jobs", job)
 
 
 def simulate(options, directory, scenario, seed):

@@ -9,11 +9,9 @@ import json
 import pathlib
 import sys
 
-import autoscaler
-import clients
-import examples
-import failures
-from live import COXSWAIN, SOURCE, print_row
+from conformance.simulation import autoscaler, clients, examples, failures
+from conformance.simulation.live import print_row
+from harness import COXSWAIN, SOURCE
 
 # For each of its CASES, a suite's record() returns the observations of a live run. Its compare() prints rows of
 # COLUMNS, and yields (what was compared, whether it agrees, whether it must).

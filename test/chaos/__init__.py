@@ -1,0 +1,1 @@
+"""The faults, the load and the checks of `tools/dev chaos`."""
