@@ -15,7 +15,7 @@ import threading
 
 from harness import BUILD, COXCTL, KUBECTL, SOURCE, Missing, Skip, contains, equal, eventually, free_port, main, run
 from harness.machine_copy import Machine, root
-from readme_blocks import INSTALL
+from harness.readme_blocks import INSTALL
 
 OLD = "0.0.1"
 

@@ -8,7 +8,7 @@ import pathlib
 import re
 
 from harness import BUILD, COXCTL, KUBECTL, SOURCE, Failure, contains, equal, main, require, run, scratch
-from readme_blocks import BLOCKS, NODE_PACKAGE, PACKAGE, TEST, UP
+from harness.readme_blocks import BLOCKS, NODE_PACKAGE, PACKAGE, TEST, UP
 
 require(KUBECTL, "haproxy")
 clone = pathlib.Path(scratch(), "coxswain")
@@ -33,7 +33,7 @@ def examples():
 
 
 def the_build_commands_exist():
-    """A test cannot run them, because they would rebuild the programs under test."""
+    """Here they would rebuild the programs under test. tools/dev conformance packages runs the last two."""
     equal({language for language, _ in BLOCKS}, {"sh", "console"})
     for line in UP, TEST, PACKAGE, NODE_PACKAGE:
         program, command = line.split("#")[0].split()

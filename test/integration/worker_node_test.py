@@ -9,7 +9,7 @@ import threading
 from conformance.nodes.node_host import STATE, NodeHost, join_line
 from harness import BUILD, SOURCE, contains, equal, eventually, kubectl, main, require, run
 from harness.namespaces import DISKS, OWN, isolate
-from readme_blocks import INIT
+from harness.readme_blocks import INIT
 
 KUBERNETES, COREDNS = SOURCE / ".cache/kubernetes/bin", SOURCE / ".cache/coredns/bin"
 require("containerd", "runc", "busybox", "iptables", "/usr/lib/cni/ptp", KUBERNETES / "kubelet", COREDNS / "coredns")
