@@ -89,5 +89,6 @@ class Cluster:
                     raise Failure(f"{log}: {line}")
 
     def close(self):
+        atexit.unregister(self.close)
         subprocess.run([COXCTL, "cluster", "down", "--dir", self.dir], capture_output=True, timeout=90)
         shutil.rmtree(self.root, ignore_errors=True)

@@ -1,5 +1,6 @@
 #!/usr/bin/env python3
 """What the programs say to bad input: the flag, key or file is named, and nothing is lost."""
+import functools
 import os
 import re
 import subprocess
@@ -14,6 +15,11 @@ def refused(command, *words):
     equal(code != 0, True, " ".join(command))
     for word in words:
         contains(text, word)
+
+
+@functools.cache
+def one_member():
+    return Cluster("--members", "1", "--insecure")
 
 
 def bad_flags_are_named():
@@ -50,7 +56,7 @@ def a_directory_with_something_in_it_is_left_alone():
 
 
 def another_process_with_a_members_old_pid_is_left_alone():
-    cluster = Cluster("--members", "1", "--insecure")
+    cluster = one_member()
     # With a slash, as a shell completes it, it is the same cluster.
     equal(run(COXCTL, "cluster", "kill-member", "leader", "--dir", cluster.dir + "/").strip(), "m1")
     stranger = subprocess.Popen(["sleep", "60"])
@@ -93,10 +99,10 @@ def a_health_port_does_not_take_the_port_of_a_member_that_is_down():
     c.cluster("kill-member", "m2")
     c.cluster("kill-member", "m1")
     c.cluster("start-member", "m1")
-    eventually("m1 is back", lambda: c.status()["members"][0]["healthy"])
+    eventually("m1 is back", lambda: c.status()["members"][0]["healthy"], pause=0.5)
     time.sleep(2)  # for its controllers to start
     c.cluster("start-member", "m2")
-    eventually("m2 is back", c.healthy, seconds=15)
+    eventually("m2 is back", c.healthy, seconds=15, pause=0.5)
     c.close()
 
 
@@ -124,13 +130,12 @@ def coxctl_helps_with_slips() -> None:
 
 
 def status_is_a_table_on_a_terminal() -> None:
-    cluster = Cluster("--members", "1", "--insecure")
+    cluster = one_member()
     head, row = run("script", "-qec", f"{COXCTL} status --cluster {cluster.dir}", os.devnull, stdin="").splitlines()
     equal(row.index("leader"), head.index("ROLE"))
     contains(cluster.coxctl("status"), "leader=true")
-    cluster.close()
 
 
-main([coxctl_helps_with_slips, status_is_a_table_on_a_terminal, bad_flags_are_named, unknown_keys_of_the_configuration_are_named, a_directory_with_something_in_it_is_left_alone,
-      another_process_with_a_members_old_pid_is_left_alone, every_address_is_a_place_to_listen_and_none_to_be_found_at,
+main([coxctl_helps_with_slips, bad_flags_are_named, unknown_keys_of_the_configuration_are_named, a_directory_with_something_in_it_is_left_alone,
+      status_is_a_table_on_a_terminal, another_process_with_a_members_old_pid_is_left_alone, every_address_is_a_place_to_listen_and_none_to_be_found_at,
       a_health_port_does_not_take_the_port_of_a_member_that_is_down, help_tells_every_command])

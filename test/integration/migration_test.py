@@ -222,7 +222,7 @@ def the_external_ca_can_be_replaced():
     renew = "coxctl certs renew --external-ca "
     is_rejected(renew + PKI + "/etcd/ca.crt --force", "--external-ca")
     execute(nodes[0], f"cat {PKI}/ca.crt {PKI}/etcd/ca.crt >/run/both.crt; {renew} /run/both.crt")
-    eventually("all nodes trust it", lambda: "etcd-ca" in nodes[-1].run("coxctl", "certs", "status"))
+    eventually("all nodes trust it", lambda: "etcd-ca" in nodes[-1].run("coxctl", "certs", "status"), pause=0.5)
     is_rejected(renew + PKI + "/ca.crt", "add --force")
     execute(nodes[0], renew + PKI + "/ca.crt --force")
 
@@ -272,7 +272,7 @@ def the_migration_survives_kills():
         return len(hashes) == COUNT and len(set(hashes)) == 1
 
     with state.load.lock:
-        eventually("all members have the same data", hashes_agree)
+        eventually("all members have the same data", hashes_agree, pause=0.5)
 
 
 def only_the_new_ca_opens_the_datastore():
@@ -290,7 +290,7 @@ def the_version_rises_one_release_at_a_time():
         check_version(minor)
         nothing_is_lost()
         cluster.check_controllers(f"raised-{minor}", "web")
-    eventually("the new controllers run", lambda: kubectl("get", "clustertrustbundles", "-o=name"))
+    eventually("the new controllers run", lambda: kubectl("get", "clustertrustbundles", "-o=name"), pause=0.5)
     eventually("doctor finds no fault", has_no_faults, pause=1)
 
 
@@ -342,7 +342,9 @@ def the_offline_form_gives_a_whole_cluster():
     if IS_EXTERNAL:
         contains(output, "an external CA stay valid")
     else:
-        eventually("kubeadm's CA is revoked", lambda: "logged in" in kubectl("get", "--raw=/api", check=False)[1])
+        eventually(
+            "kubeadm's CA is revoked", lambda: "logged in" in kubectl("get", "--raw=/api", check=False)[1], pause=0.5
+        )
     contains(kubectl("--kubeconfig", file_of(second, "/etc/coxswain/admin.kubeconfig"), "get", "secrets"), "password")
 
 
