@@ -1,3 +1,6 @@
+# Python finds harness, chaos and conformance in the first folder, and bench and tools in the second.
+add_test_setup('default', is_default: true, env: {'PYTHONPATH': meson.current_source_dir() + ':' + meson.project_source_root()})
+
 # A test program a room; a room's tests stand in test/<room>/, a file for each source file.
 subdir('support')
 subdir('base')

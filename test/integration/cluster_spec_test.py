@@ -11,9 +11,9 @@ import sys
 from unittest import mock
 
 from harness import contains, equal, eventually, free_port, main
-from host_cluster import ROOT, Node, replaced, start
+from harness.loopback import ROOT, LoopbackHost, replaced, start
 
-a, b, c = nodes = [Node(name, 11 + i) for i, name in enumerate("abc")]
+a, b, c = nodes = [LoopbackHost(name, 11 + i) for i, name in enumerate("abc")]
 TOKEN = "a-token-from-the-specification"
 
 
@@ -31,7 +31,7 @@ def starts() -> list[int]:
     return [(node.state / "log").read_text().count("starting coxswain") for node in nodes]
 
 
-def accepts_token(node: Node) -> None:
+def accepts_token(node: LoopbackHost) -> None:
     review = {"apiVersion": "authentication.k8s.io/v1", "kind": "TokenReview", "spec": {"token": TOKEN}}
     contains(node.kubectl("create", "--validate=false", "-f-", "-o=json", stdin=json.dumps(review)), "alice")
 
@@ -217,13 +217,13 @@ def joining_and_restored_nodes_inherit_it() -> None:
     accepts_token(c)
     a.coxctl("snapshot", "save", ROOT / "backup.db")
     equal(TOKEN.encode() in (ROOT / "backup.db").read_bytes(), False, "the token in the snapshot")
-    other = Node("d", 14)
+    other = LoopbackHost("d", 14)
     other.create("restore", ROOT / "backup.db", "--cluster-key", a.dir / "cluster.key")
     accepts_token(other)
 
 
 def a_full_quota_can_be_raised_and_workers_follow_a_new_address() -> None:
-    node, file = Node("e", 15), ROOT / "quota.yaml"
+    node, file = LoopbackHost("e", 15), ROOT / "quota.yaml"
     start([node], "--set=quota-backend-bytes: 2000000")
     node.coxctl("addons", "install", "kube-proxy", "--image-repository=example.test")
     node.coxctl("token", "create", "--node")

@@ -15,11 +15,10 @@ import time
 from collections.abc import Iterator
 from typing import Any
 
-import https_server
-from harness import HAPROXY_USER, contains, equal, free_port, main, run
-from host_cluster import CLIENT_PORT, ROOT, Node, replaced, start
+from harness import HAPROXY_USER, contains, equal, free_port, https_server, main, run
+from harness.loopback import CLIENT_PORT, ROOT, LoopbackHost, replaced, start
 
-a, b, c = nodes = [Node(name, 11 + i) for i, name in enumerate("abc")]
+a, b, c = nodes = [LoopbackHost(name, 11 + i) for i, name in enumerate("abc")]
 ENDPOINT = f"127.0.0.10:{free_port()}"
 TOKEN = "a-static-token-that-must-not-leak"
 CRASH = "deployment-controller: syncing default/poison"
@@ -87,7 +86,7 @@ def a_missing_load_balancer_and_a_missing_backend() -> None:
         "token-auth-file: $FILES/tokens.csv\n"
     )
     start(nodes, "--api-address", ENDPOINT, "--config", ROOT / "spec.yaml")
-    Node("empty", 19).names(host="does not contain a control-plane node")
+    LoopbackHost("empty", 19).names(host="does not contain a control-plane node")
     a.names(endpoint=ENDPOINT)
     balance(without="c")
     a.names(backend="sends no connections to c")

@@ -11,7 +11,7 @@ import threading
 from concurrent.futures import ThreadPoolExecutor
 
 from harness import COXCTL, contains, equal, eventually, free_port, grpc, main, run
-from stores import Store, coxctl, endpoints, initial_cluster, root, start_cluster, wait_for_voters
+from harness.stores import Store, coxctl, endpoints, initial_cluster, root, start_cluster, wait_for_voters
 
 REMOVED = "this member was removed from the cluster"
 
