@@ -150,10 +150,8 @@ class Node {
     // are served as before.
     void leave() { leaving_ = true; }
     bool leaving() const { return leaving_; }
-    // Every client's call passes it before it reaches the node. The first use starts it.
-    StateGuard& state_guard() {
-        return state_guard_ ? *state_guard_ : state_guard_.emplace(*timers_, replica_);
-    }
+    // Every client's call passes it before it reaches the node.
+    StateGuard& state_guard() { return state_guard_; }
 
     // Cluster and member id, revision and term. Answers that a state machine made get the rest
     // filled in.
@@ -257,7 +255,7 @@ class Node {
     std::vector<base::UniqueFunction<void()>> wait_for_alarm_;
     using Probe = std::shared_ptr<base::UniqueFunction<void(base::Status)>>;
     std::vector<Probe> probes_;
-    std::optional<StateGuard> state_guard_;
+    StateGuard state_guard_{*timers_, replica_};
     std::optional<std::int64_t> leader_lost_ms_;
     std::int64_t tick_due_ms_ = INT64_MAX;
     std::atomic<bool> lacks_leader_ = false;

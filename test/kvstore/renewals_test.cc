@@ -88,7 +88,6 @@ struct TestMember {
         options.lease_checkpoint_seconds = 5;
         node = std::make_unique<Node>(std::make_unique<WorldTime>(world), *machine, *replica,
                                       std::move(options));
-        node->state_guard();  // as a server's gate does at its start
     }
     ~TestMember() { replica.reset(); }
 

@@ -32,6 +32,7 @@ Cluster::Cluster(World& world, std::size_t members, bool is_slow)
     with_damage_ = !is_slow && members >= 3 && world_.random.chance(1, 3);
     net_.damages_snapshots = with_damage_;
     is_upheaval_ = members >= 3 && (with_damage_ || lease_reads_) && world_.random.chance(1, 2);
+    is_relentless_ = world_.random.chance(1, 3);
     size_ = members;
     const bool grows = !is_slow && members >= 3 && world_.random.chance(1, with_damage_ ? 2 : 6);
     for (std::size_t i = 0; i < (grows ? 1 : members); ++i) {
@@ -172,11 +173,11 @@ std::optional<std::string> Cluster::run(Micros duration) {
     client_loop();
     lease_loop();
     watchers_.begin(1 + world_.random.below(4));
+    const bool grows = initial_.size() < size_;
+    if (grows) grow();
     if (is_slow_)
         run_slowly();
-    else if (initial_.size() < size_)
-        grow();
-    else
+    else if (!grows || is_relentless_)
         fault_loop();
     if (!run_until(duration)) return failure_;
     heal();

@@ -136,6 +136,10 @@ class Cluster {
     void partition();
     void change_members();
     void grow();
+    kvstore::MembershipChange add_member(bool is_learner);
+    // Unless the outcome would exceed the fault model. `what` names it in the coverage.
+    void propose_change(Host& host, const std::vector<kvstore::MembershipChange>& changes,
+                        std::uint64_t what, raft::NodeId leaving);
     void transfer();
 
     // data_loss.cc
@@ -163,6 +167,8 @@ class Cluster {
     Storms storms_{*this};
     std::map<raft::NodeId, std::unique_ptr<Host>> hosts_;
     std::vector<kvstore::Member> initial_;
+    bool is_relentless_ = false;  // faults also hit during storms, and while the cluster grows
+    bool is_growing_ = false;
     std::size_t size_ = 0;  // more than initial_: the cluster grows to it
     std::uint64_t last_id_ = 0;
     bool faults_ = true;

@@ -12,10 +12,12 @@ void Cluster::fault_loop() {
     const Micros pause = world_.random.between(is_upheaval_ ? 200 : 50, is_upheaval_ ? 1200 : 900);
     world_.after(pause * kMilli, [this] {
         if (!faults_) return;
+        if (is_growing_) World::cover("faults while a cluster grows");
         if (is_upheaval_) {
             for (std::uint64_t n = 1 + world_.random.below(4); n > 0; --n)
                 upheaval_fault();
-        } else if (!storms_.active()) {
+        } else if (is_relentless_ || !storms_.active()) {
+            if (storms_.active()) World::cover("faults during a storm");
             one_fault();
         }
         fault_loop();
@@ -184,26 +186,30 @@ void Cluster::partition() {
             if (side_a != side_b && (!one_way || side_a)) net_.block(a, b);
 }
 
-// As coxctl init and join do. The faults begin when all members vote.
+// As coxctl init and join do: one member after the other, and again if that fails.
 void Cluster::grow() {
     Host* lead = leader();
-    const std::size_t voters = lead == nullptr ? 0 : lead->replica().core().config().voters();
-    if (voters == size_) {
+    const raft::Config* config = lead == nullptr ? nullptr : &lead->replica().core().config();
+    is_growing_ = config == nullptr || config->voters() < size_;
+    if (!is_growing_) {
         World::cover("clusters grown from one member");
-        return fault_loop();
+        if (!is_relentless_) fault_loop();
+        return;
     }
-    if (voters == hosts_.size()) {
-        ever_changed_ = true;
-        Host& added = add_host(raft::NodeId(++last_id_), {});
-        start(added);
-        lead->replica().change_membership(
-            {kvstore::MembershipChange::Kind::kAddVoter,
-             {added.id(), fmt::format("m{}", last_id_), {}, {}, false}},
-            [](const auto&) {});
-    }
-    world_.after(50 * kMilli, [this] {
+    if (config != nullptr && config->voters() == config->peers.size() && !changing_)
+        propose_change(*lead, {add_member(false)}, 1, raft::kNobody);
+    world_.after((is_relentless_ ? 400 : 50) * kMilli, [this] {
         if (faults_) grow();
     });
+}
+
+// Starts its host.
+kvstore::MembershipChange Cluster::add_member(bool is_learner) {
+    using Kind = kvstore::MembershipChange::Kind;
+    Host& added = add_host(raft::NodeId(++last_id_), {});
+    start(added);
+    return {is_learner ? Kind::kAddLearner : Kind::kAddVoter,
+            {added.id(), fmt::format("m{}", last_id_), {}, {}, is_learner}};
 }
 
 void Cluster::transfer() {
@@ -234,11 +240,7 @@ void Cluster::change_members() {
         changes.push_back(change);
     };
     if ((what < 2 && members.size() < 5) || (what == 4 && members.size() > 2)) {
-        change.kind = what == 0 ? Kind::kAddLearner : Kind::kAddVoter;
-        Host& added = add_host(raft::NodeId(++last_id_), {});
-        change.member = {added.id(), fmt::format("m{}", last_id_), {}, {}, what == 0};
-        start(added);
-        changes.push_back(change);
+        changes.push_back(add_member(what == 0));
         if (what == 4) remove();  // both in one step: a joint membership
     } else if (what == 2) {
         change.kind = Kind::kPromote;
@@ -250,6 +252,12 @@ void Cluster::change_members() {
     } else {
         return;
     }
+    propose_change(*host, changes, what, leaving);
+}
+
+void Cluster::propose_change(Host& host, const std::vector<kvstore::MembershipChange>& changes,
+                             std::uint64_t what, raft::NodeId leaving) {
+    const kvstore::MembershipChange& change = changes.back();
     std::vector<raft::ConfigChange> steps;
     for (const kvstore::MembershipChange& one : changes)
         steps.push_back({static_cast<raft::ChangeKind>(one.kind), {one.member.id, false, ""}});
@@ -267,7 +275,7 @@ void Cluster::change_members() {
         fmt::format("change of members {} {}", static_cast<int>(change.kind), change.member.id));
     changing_ = ever_changed_ = true;
     world_.after(4 * kSecond, [this] { changing_ = false; });
-    host->replica().change_membership(
+    host.replica().change_membership(
         changes, [this, what, leaving](base::Result<std::vector<kvstore::Member>> result) {
             changing_ = result && leaving != raft::kNobody;
             if (!result) return World::cover("membership changes refused");

@@ -16,7 +16,7 @@ constexpr Micros kBehind = 300 * kMilli;
 }  // namespace
 
 void Storms::begin() {
-    if (cluster_.changing_) return;
+    if (active() || cluster_.changing_) return;
     std::size_t up = 0;
     for (const auto& [id, host] : cluster_.hosts_) {
         cluster_.start(*host);
