@@ -30,7 +30,7 @@ sources = files(
   'coxctl/member_commands.cc', 'coxctl/recovery_commands.cc', 'coxctl/snapshot_commands.cc', 'coxctl/standby_commands.cc',
   'coxctl/cluster_status.cc', 'coxctl/separate_commands.cc',
   'coxctl/credential_commands.cc', 'coxctl/migrate_commands.cc', 'coxctl/store_client.cc', 'coxctl/top_command.cc',
-  'coxctl/operation_commands.cc', 'coxctl/help.cc', 'coxctl/host_flags.cc')
+  'coxctl/operation_commands.cc', 'coxctl/help.cc', 'coxctl/host_flags.cc', 'coxctl/leave_command.cc')
 sources += files(
   'coxctl/auth_commands.cc', 'coxctl/command_line.cc', 'coxctl/etcdctl_format.cc', 'coxctl/lease_commands.cc', 'coxctl/lock_command.cc',
   'coxctl/output.cc', 'coxctl/responses.cc', 'coxctl/store_connection.cc', 'coxctl/stored_value.cc', 'coxctl/txn_command.cc',

@@ -11,6 +11,7 @@
 #include "hosts/node/host_api.h"
 #include "hosts/system/http_call.h"
 #include "hosts/system/progress.h"
+#include "hosts/system/shell.h"
 
 namespace tools {
 
@@ -85,8 +86,7 @@ base::Status sync_haproxy(const HaproxySyncOptions& options) {
     TRY_VOID(base::write_file_atomic(target, after, info.st_mode & 0777));
     if (::chown(target.c_str(), info.st_uid, info.st_gid) != 0)
         return base::errno_error(errno, target);
-    // NOLINTNEXTLINE(bugprone-command-processor): it is the operator's own command
-    if (std::system(options.reload.c_str()) != 0)
+    if (!run_user_command(options.reload))
         return base::unavailable(fmt::format("--reload {:?} failed", options.reload));
     return ::unlink(marker.c_str()) == 0 ? base::Status() : base::errno_error(errno, marker);
 }

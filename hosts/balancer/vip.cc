@@ -67,12 +67,6 @@ base::Result<std::string> interface_for(const std::string& vip) {
     return base::invalid_argument(kVipOffLink);
 }
 
-base::Result<std::string> system_program(const std::string& name) {
-    for (const char* directory : {"/usr/local/sbin/", "/usr/local/bin/", "/usr/sbin/", "/usr/bin/"})
-        if (::access((directory + name).c_str(), X_OK) == 0) return directory + name;
-    return base::not_found("install " + name + " on this host");
-}
-
 struct VipSetup {
     KeepalivedOptions vrrp;
     std::string haproxy;  // the programs' paths
@@ -100,61 +94,33 @@ base::Result<VipSetup> vip_setup(const Config& config) {
     TRY(out.vrrp.interface, interface_for(bytes));
     out.vrrp.router_id = config.store.vip_router_id;
     if (out.vrrp.router_id == 0) out.vrrp.router_id = std::max<int>(1, std::uint8_t(bytes.back()));
-    out.vrrp.on_arrival =
-        shell_word(fs::path(server_program()).replace_filename("coxctl").string()) +
-        " wake-clients";
+    out.vrrp.on_arrival = shell_word(coxctl_program()) + " wake-clients";
     out.vrrp.heartbeat = kHeartbeat;
     TRY(out.haproxy, system_program("haproxy"));
     TRY(out.keepalived, system_program("keepalived"));
     return out;
 }
 
-// HAProxy or keepalived, with its files in one directory.
-class BalancerProcess {
-  public:
-    BalancerProcess(const std::string& parent, const std::string& name, int reload_signal)
-        : name_(name), directory_(parent + "/" + name), reload_signal_(reload_signal) {}
+constexpr int kReloadHaproxy = SIGUSR2, kReloadKeepalived = SIGHUP;
 
-    std::string path(const char* file) const { return directory_ + "/" + file; }
-
-    // Starts or reloads it as necessary. An error if it was not running.
-    base::Status keep_running(std::vector<std::string> command, const std::string& config) const {
-        TRY_VOID(base::make_directories(directory_, 0700));
-        const int pid = daemon().pid();
-        if (base::read_file(path("config")).value_or("") != config) {
-            say("updating {}", path("config"));
-            TRY_VOID(base::write_file_atomic(path("config"), config, 0600));
-            reload();
-        }
-        constexpr std::uintmax_t kMaxLogBytes = 10 << 20;
-        if (std::error_code ec; fs::file_size(daemon().log(), ec) > kMaxLogBytes)
-            fs::resize_file(daemon().log(), 0, ec);
-        if (pid != 0) return {};
-        ::chmod(path("config").c_str(), 0600);  // keepalived rejects an executable one
-        command.insert(command.end(), {"-f", path("config")});
-        TRY_VOID(daemon().start(std::move(command)));
-        return base::unavailable(name_ + " is not running yet; see " + daemon().log());
+// Starts or reloads HAProxy or keepalived as necessary. An error if it was not running.
+base::Status run_balancer(SupervisedDaemon* daemon, std::vector<std::string> command,
+                          const std::string& config, int reload_signal) {
+    const std::string file = daemon->path("config");
+    TRY_VOID(base::make_directories(fs::path(file).parent_path(), 0700));
+    const bool was_running = daemon->pid() != 0;
+    if (base::read_file(file).value_or("") != config) {
+        say("updating {}", file);
+        TRY_VOID(base::write_file_atomic(file, config, 0600));
+        daemon->send(reload_signal);
+        daemon->reset_backoff();
     }
-
-    void reload() const {
-        if (const int pid = daemon().pid(); pid != 0) ::kill(pid, reload_signal_);
-    }
-    // With its workers. keep_running() then starts it again.
-    void kill() const {
-        if (const int pid = daemon().pid(); pid != 0) ::kill(-pid, SIGKILL);
-    }
-    base::Error hang_error() const {
-        return base::unavailable(name_ + " does not respond; see " + daemon().log());
-    }
-    base::Result<bool> stop() const { return daemon().stop(SIGTERM); }
-
-  private:
-    Daemon daemon() const { return {name_, directory_}; }
-
-    std::string name_;
-    std::string directory_;
-    int reload_signal_;
-};
+    if (!was_running) ::chmod(file.c_str(), 0600);  // keepalived rejects an executable one
+    command.insert(command.end(), {"-f", file});
+    TRY_VOID(daemon->keep_running({std::move(command)}));
+    if (was_running) return {};
+    return base::unavailable(daemon->name() + " is not running yet; see " + daemon->log());
+}
 
 base::Result<std::string> vip_haproxy_config(const MasterHost& host, const Config& config) {
     TRY(const auto api, net::Endpoint::parse(host.api_url()));
@@ -175,7 +141,7 @@ base::Result<std::string> vip_haproxy_config(const MasterHost& host, const Confi
 
 // HAProxy and keepalived keep running, so the VIP stays where it is.
 void execute_upgraded_program(const std::string& directory, const std::string& files) {
-    const fs::path program = fs::path(server_program()).replace_filename("coxctl");
+    const fs::path program = coxctl_program();
     std::error_code ec;
     if (!fs::read_symlink("/proc/self/exe", ec).string().ends_with(" (deleted)")) return;
     ::execl(program.c_str(), program.c_str(), "vip", "--dir", directory.c_str(), "--files",
@@ -185,7 +151,8 @@ void execute_upgraded_program(const std::string& directory, const std::string& f
 class VipService {
   public:
     explicit VipService(const std::string& directory)
-        : haproxy_(directory, "haproxy", SIGUSR2), keepalived_(directory, "keepalived", SIGHUP) {}
+        : haproxy_("haproxy", directory + "/haproxy"),
+          keepalived_("keepalived", directory + "/keepalived") {}
 
     base::Status update(const std::string& host_directory) {
         TRY(const MasterHost host, MasterHost::open(host_directory));
@@ -196,19 +163,21 @@ class VipService {
         if (auto last = base::read_file(haproxy_.path("config")); last && !config)
             config = std::move(last);
         if (!config) return config.error();
-        TRY_VOID(haproxy_.keep_running({setup.haproxy, "-W", "-db", "-L", host.name()}, *config));
-        TRY_VOID(keepalived_.keep_running(
+        TRY_VOID(run_balancer(&haproxy_, {setup.haproxy, "-W", "-db", "-L", host.name()}, *config,
+                              kReloadHaproxy));
+        TRY_VOID(run_balancer(
+            &keepalived_,
             {setup.keepalived, "--dont-fork", "--log-console", "--no-syslog", "--vrrp", "--pid",
              "/run/coxswain-keepalived.pid", "--vrrp_pid", "/run/coxswain-vrrp.pid"},
-            keepalived_config(setup.vrrp)));
+            keepalived_config(setup.vrrp), kReloadKeepalived));
         TRY_VOID(end_hung_process());
         return confirm_loaded(*config);
     }
 
     // keepalived first, so that the VIP moves while HAProxy still serves.
     base::Status stop() const {
-        TRY_VOID(keepalived_.stop());
-        TRY_VOID(haproxy_.stop());
+        TRY_VOID(keepalived_.stop(SIGTERM));
+        TRY_VOID(haproxy_.stop(SIGTERM));
         return {};
     }
 
@@ -219,10 +188,10 @@ class VipService {
         constexpr int kReportAfter = 5, kKillAfter = 15;
         silent_calls_ = ::unlink(kHeartbeat) == 0 ? 0 : silent_calls_ + 1;
         if (silent_calls_ < kReportAfter) return {};
-        const BalancerProcess& hung =
+        const Daemon& hung =
             http_call(kDigestUrl, std::nullopt, base::Millis(500)) ? keepalived_ : haproxy_;
-        if (silent_calls_ % kKillAfter == 0) hung.kill();
-        return hung.hang_error();
+        if (silent_calls_ % kKillAfter == 0) hung.send(SIGKILL, /*to_group=*/true);
+        return base::unavailable(hung.name() + " does not respond; see " + hung.log());
     }
 
     // HAProxy loses a signal that arrives while it starts or reloads.
@@ -238,15 +207,15 @@ class VipService {
         loaded_.clear();
         constexpr int kPatience = 5;  // calls
         if (++misses_ < kPatience) return {};
-        if (misses_ % kPatience == 0) haproxy_.reload();
+        if (misses_ % kPatience == 0) haproxy_.send(kReloadHaproxy);
         return base::unavailable("HAProxy has not loaded " + haproxy_.path("config"));
     }
 
     std::string loaded_;
     int misses_ = 0;
     int silent_calls_ = 0;
-    BalancerProcess haproxy_;
-    BalancerProcess keepalived_;
+    SupervisedDaemon haproxy_;
+    SupervisedDaemon keepalived_;
 };
 
 }  // namespace

@@ -9,7 +9,6 @@
 #include <boost/json.hpp>
 #include <filesystem>
 #include <set>
-#include <sstream>
 #include <thread>
 
 #include "api/codec/quote.h"
@@ -21,15 +20,14 @@
 #include "hosts/keys/api_names.h"
 #include "hosts/keys/host_files.h"
 #include "hosts/keys/kubeconfig.h"
+#include "hosts/node/config_check.h"
+#include "hosts/node/node_call.h"
 #include "hosts/settings/config_lines.h"
 #include "hosts/balancer/haproxy.h"
-#include "hosts/system/http_call.h"
 #include "hosts/local/port_reservation.h"
 #include "hosts/settings/role_serving.h"
 #include "hosts/settings/settings.h"
 #include "kvstore/admin/member_id.h"
-#include "kvstore/admin/store_call.h"
-#include "kvstore/proto/rpc.pb.h"
 #include "net/pki.h"
 #include "net/tls_files.h"
 
@@ -55,11 +53,10 @@ std::string disable_component_ports_in_range(const ClusterOptions& options) {
 // False if a member's configuration turns that controller off.
 bool creates_service_accounts(const std::string& file) {
     const auto config = api::parse_yaml(base::read_file(file).value_or("")).value_or(nullptr);
-    boost::system::error_code ec;
-    const auto* selection = config.find_pointer("/controllers", ec);
-    if (selection == nullptr) return true;
+    const auto& selection = value_at(config, "/controllers");
+    if (selection.is_null()) return true;
     std::set<std::string> words;
-    boost::split(words, boost::json::serialize(*selection), boost::is_any_of("[\", ]"));
+    boost::split(words, boost::json::serialize(selection), boost::is_any_of("[\", ]"));
     const auto has = [&](const std::string& name) {
         return words.contains(name) || words.contains(name + "-controller");
     };
@@ -76,16 +73,9 @@ std::string full_path(const std::string& directory) {
 std::string origin_by_config(const std::string& directory) {
     const auto config =
         api::parse_yaml(base::read_file(directory + "/m1/config.yaml").value_or(std::string()));
-    const auto* keys = config ? config->if_object() : nullptr;
-    const auto* data = keys != nullptr ? keys->if_contains("data-dir") : nullptr;
+    const std::string data = string_at(config.value_or(nullptr), "/data-dir");
     constexpr std::string_view kEnd = "/m1/data";
-    if (data == nullptr || !data->is_string() || !data->get_string().ends_with(kEnd))
-        return directory;
-    return {data->get_string().data(), data->get_string().size() - kEnd.size()};
-}
-
-base::Result<net::Response> http_get(const std::string& url, std::optional<net::ClientTls> tls) {
-    return http_call(url, std::move(tls), kCallTimeout);
+    return data.ends_with(kEnd) ? data.substr(0, data.size() - kEnd.size()) : directory;
 }
 
 // Too few if a request fails.
@@ -93,40 +83,27 @@ int count_hollow_nodes(const Cluster& cluster) {
     int out = 0;
     std::string next;
     do {
-        const auto response = http_get(
-            cluster.api_url() + "/api/v1/nodes?limit=500&continue=" + net::percent_encode(next),
-            cluster.admin_tls());
-        if (!response) break;
-        const auto page = api::parse_json(response->text()).value_or(nullptr);
-        boost::system::error_code ec;
-        const auto text = [&](const boost::json::value& value, const char* pointer) {
-            const auto* found = value.find_pointer(pointer, ec);
-            return found && found->is_string() ? std::string(found->get_string()) : "";
-        };
-        if (const auto* items = page.find_pointer("/items", ec); items && items->is_array())
-            for (const auto& node : items->get_array())
-                out += text(node, "/spec/providerID").starts_with(api::kHollowProvider);
-        next = text(page, "/metadata/continue");
+        const auto page = cluster.api().call(
+            "GET", "/api/v1/nodes?limit=500&continue=" + net::percent_encode(next));
+        if (!page) break;
+        for (const auto& node : array_at(*page, "/items"))
+            out += string_at(node, "/spec/providerID").starts_with(api::kHollowProvider);
+        next = string_at(*page, "/metadata/continue");
     } while (!next.empty());
     return out;
 }
 
 }  // namespace
 
-std::string coxswain_program() {
-    return std::filesystem::read_symlink("/proc/self/exe").replace_filename("coxswain");
-}
-
 std::string Cluster::component_address(std::size_t index) {
     return fmt::format("127.0.0.{}", index + 1);
 }
 
-base::Error Cluster::exit_error(const std::string& what, const Daemon& daemon) {
-    constexpr std::size_t kShownBytes = 1000;
-    std::string log = base::read_file(daemon.log()).value_or("");
-    if (log.size() > kShownBytes) log.erase(0, log.rfind('\n', log.size() - kShownBytes) + 1);
-    if (log.ends_with('\n')) log.pop_back();
-    return base::unavailable(fmt::format("{} exited; the end of {}:\n{}", what, daemon.log(), log));
+base::Error Cluster::exit_error(const std::string& what) const {
+    const bool is_member = std::ranges::count(members_, what, &ClusterMember::name) > 0;
+    return base::unavailable(fmt::format("{}{} exited; the end of {}:\n{}",
+                                         is_member ? "member " : "", what, daemon(what).log(),
+                                         daemon(what).log_tail()));
 }
 
 std::string Cluster::member_url(const ClusterMember& m, const char* which) const {
@@ -146,6 +123,15 @@ std::optional<net::ClientTls> Cluster::admin_tls() const {
     if (options_.insecure) return std::nullopt;
     net::TlsFiles files{pki("ca.crt"), pki("admin.crt"), pki("admin.key")};
     return files.client();
+}
+
+Target Cluster::store(const ClusterMember& member) const {
+    return {.endpoints = {{kHost, member.client_port}}, .tls = admin_tls()};
+}
+
+ApiEndpoint Cluster::api(const ClusterMember* member) const {
+    return {member != nullptr ? member_url(*member, "api") : api_url(),
+            admin_tls().value_or(net::ClientTls()), kCallTimeout};
 }
 
 base::Result<Cluster> Cluster::create(const ClusterOptions& options) {
@@ -416,7 +402,7 @@ base::Status Cluster::start(base::Millis timeout) {
     TRY_VOID(start_api_servers());
     TRY_VOID(wait_ready(timeout));
     TRY_VOID(start_haproxy());
-    TRY_VOID(wait_api(timeout));
+    if (options_.haproxy) TRY_VOID(wait_for_path(api(), "/readyz", {"haproxy"}, timeout));
     TRY_VOID(start_candidates(timeout));
     // Running hollow nodes do not replace a deleted Node in time.
     if (daemon("hollow-nodes").pid() != 0) return {};
@@ -428,9 +414,9 @@ base::Status Cluster::start_member(const ClusterMember& m) {
     if (daemon(m.name).pid() != 0) return {};
     if (options_.separate)
         return daemon(m.name).start(
-            {coxswain_program(), "store", "--config", path(m.name, "store.yaml")}, orphan_signal_);
+            {server_program(), "store", "--config", path(m.name, "store.yaml")}, orphan_signal_);
     const std::string file = path(m.name, "config.yaml");
-    std::vector<std::string> command{coxswain_program(), "server", "--config", file};
+    std::vector<std::string> command{server_program(), "server", "--config", file};
     // Without this key the directory may be an earlier release's, whose --set repeated keys.
     if (!base::read_file(pki("kubelet-client.key")))
         for (const auto& member : members_)
@@ -454,19 +440,16 @@ base::Status Cluster::add_kubelet_client(const std::string& config,
 
 base::Status Cluster::start_haproxy() {
     if (!options_.haproxy || daemon("haproxy").pid() != 0) return {};
-    const char* kPlaces[] = {"/usr/sbin/haproxy", "/usr/local/sbin/haproxy", "/usr/bin/haproxy"};
-    for (const char* place : kPlaces)
-        if (::access(place, X_OK) == 0)
-            return daemon("haproxy").start({place, "-db", "-f", path("haproxy", "haproxy.cfg")},
-                                           orphan_signal_);
+    if (const auto haproxy = system_program("haproxy"))
+        return daemon("haproxy").start({*haproxy, "-db", "-f", path("haproxy", "haproxy.cfg")},
+                                       orphan_signal_);
     return base::not_found("--haproxy: haproxy is not installed (Debian: apt-get install haproxy)");
 }
 
 base::Status Cluster::start_hollow_nodes() {
     if (options_.hollow_nodes == 0 || daemon("hollow-nodes").pid() != 0) return {};
     return daemon("hollow-nodes")
-        .start({coxswain_program(), "hollow-nodes", "--config",
-                path("hollow-nodes", "config.yaml")},
+        .start({server_program(), "hollow-nodes", "--config", path("hollow-nodes", "config.yaml")},
                orphan_signal_);
 }
 
@@ -498,40 +481,23 @@ MemberStatus Cluster::status(const ClusterMember& m) const {
     out.id = member_id(token(), m.name);
     out.pid = daemon(m.name).pid();
     if (out.pid == 0) return out;
-    auto endpoint = net::Endpoint::parse(member_url(m, "client"));
-    CHECK(endpoint.has_value());
-    Target target;
-    target.endpoints = {*endpoint};
-    target.tls = admin_tls();
-    auto bytes =
-        call_bytes(target, "/etcdserverpb.Maintenance/Status", std::string(), kCallTimeout);
-    etcdserverpb::StatusResponse response;
-    if (!bytes || !response.ParseFromString(*bytes)) return out;
-    out.leader = response.leader() == out.id;
-    out.revision = response.header().revision();
-    out.applied_index = response.raftappliedindex();
+    const auto response = store(m).within(kCallTimeout).call(etcdserverpb::StatusRequest());
+    if (!response) return out;
+    out.leader = response->leader() == out.id;
+    out.revision = response->header().revision();
+    out.applied_index = response->raftappliedindex();
     out.responds = true;
-    out.healthy = is_api_ready(m) && response.leader() != 0;
+    out.healthy = is_api_ready(m) && response->leader() != 0;
     return out;
 }
 
 bool Cluster::is_api_ready(const ClusterMember& m) const {
-    const auto ready = http_get(member_url(m, "api") + "/readyz", admin_tls());
-    return ready && ready->status == 200;
+    return http_get(api(&m).url + "/readyz", api().tls, kCallTimeout).has_value();
 }
 
 std::string Cluster::lease_holder(const ClusterMember& m, const std::string& lease) const {
-    const auto response =
-        http_get(member_url(m, "api") +
-                     "/apis/coordination.k8s.io/v1/namespaces/kube-system/leases/" + lease,
-                 admin_tls());
-    if (!response || response->status != 200) return {};
-    boost::system::error_code ec;
-    const auto json = boost::json::parse(response->text(), ec);
-    if (ec) return {};
-    const auto* holder = json.find_pointer("/spec/holderIdentity", ec);
-    return holder != nullptr && holder->is_string() ? base::candidate_name(holder->as_string())
-                                                    : std::string();
+    const auto object = api(&m).call("GET", kSystemLeases + lease);
+    return object ? base::candidate_name(string_at(*object, "/spec/holderIdentity")) : "";
 }
 
 base::Result<const ClusterMember*> Cluster::find(const std::string& wanted) const {
@@ -546,36 +512,22 @@ base::Result<const ClusterMember*> Cluster::find(const std::string& wanted) cons
 }
 
 base::Status Cluster::wait_ready(base::Millis timeout) const {
-    const auto until = std::chrono::steady_clock::now() + timeout;
     for (const auto& m : members_) {
-        const std::string api =
-            options_.separate ? processes()[std::size_t(&m - members_.data())].name : m.name;
-        for (;;) {
-            if (daemon(m.name).pid() == 0) return exit_error("member " + m.name, daemon(m.name));
-            if (api != m.name && daemon(api).pid() == 0) return exit_error(api, daemon(api));
-            const auto ready = http_get(member_url(m, "api") + "/readyz", admin_tls());
-            if (ready && ready->status == 200) break;
-            if (std::chrono::steady_clock::now() > until)
-                return base::unavailable(fmt::format("member {} is not ready: {}; see {}", m.name,
-                                                     ready ? ready->text() : ready.error().message,
-                                                     daemon(api).log()));
-            std::this_thread::sleep_for(base::Millis(20));
-        }
+        std::vector<std::string> daemons{m.name};
+        if (options_.separate)
+            daemons.push_back(processes()[std::size_t(&m - members_.data())].name);
+        TRY_VOID(wait_for_path(api(&m), "/readyz", daemons, timeout));
     }
     return {};
 }
 
-base::Status Cluster::wait_api(base::Millis timeout) const {
-    return wait_for_path("/readyz", timeout);
-}
-
 base::Status Cluster::wait_nodes(base::Millis timeout) const {
     if (creates_service_accounts(path(members_.front().name, "config.yaml")))
-        TRY_VOID(wait_for_path("/api/v1/namespaces/default/serviceaccounts/default", timeout));
+        TRY_VOID(wait_for_path(api(), "/api/v1/namespaces/default/serviceaccounts/default", {},
+                               timeout));
     auto progressed = std::chrono::steady_clock::now();
     for (int most = 0; most < options_.hollow_nodes;) {
-        if (daemon("hollow-nodes").pid() == 0)
-            return exit_error("hollow-nodes", daemon("hollow-nodes"));
+        if (daemon("hollow-nodes").pid() == 0) return exit_error("hollow-nodes");
         const auto began = std::chrono::steady_clock::now();
         if (began > progressed + timeout)
             return base::unavailable(fmt::format("only {} of {} nodes have registered; see {}", most,
@@ -589,16 +541,19 @@ base::Status Cluster::wait_nodes(base::Millis timeout) const {
     return {};
 }
 
-base::Status Cluster::wait_for_path(const std::string& path, base::Millis timeout) const {
+base::Status Cluster::wait_for_path(const ApiEndpoint& server, const std::string& path,
+                                    const std::vector<std::string>& daemons,
+                                    base::Millis timeout) const {
     const auto until = std::chrono::steady_clock::now() + timeout;
     for (;;) {
-        const auto ready = http_get(api_url() + path, admin_tls());
-        if (ready && ready->status == 200) return {};
-        if (options_.haproxy && daemon("haproxy").pid() == 0)
-            return exit_error("haproxy", daemon("haproxy"));
+        for (const std::string& name : daemons)
+            if (daemon(name).pid() == 0) return exit_error(name);
+        const auto ready = http_get(server.url + path, server.tls, server.timeout);
+        if (ready) return {};
         if (std::chrono::steady_clock::now() > until)
-            return base::unavailable(api_url() + " is not ready: " +
-                                     (ready ? std::string(ready->text()) : ready.error().message));
+            return base::unavailable(
+                fmt::format("{} is not ready: {}{}", server.url, ready.error().message,
+                            daemons.empty() ? "" : "; see " + daemon(daemons.back()).log()));
         std::this_thread::sleep_for(base::Millis(20));
     }
 }

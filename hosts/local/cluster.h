@@ -22,15 +22,13 @@
 #include <vector>
 
 #include "base/result.h"
+#include "hosts/node/host_api.h"
 #include "hosts/system/daemon.h"
-#include "net/client.h"
+#include "kvstore/admin/store_call.h"
 
 namespace tools {
 
 class PortReservation;
-
-// The coxswain beside this program.
-std::string coxswain_program();
 
 struct ClusterOptions {
     std::string directory;
@@ -104,6 +102,10 @@ class Cluster {
     std::string kubeconfig_path() const { return options_.directory + "/admin.kubeconfig"; }
     std::string pki(const std::string& file) const { return options_.directory + "/pki/" + file; }
     std::optional<net::ClientTls> admin_tls() const;
+    // One member's datastore, for the administrator.
+    Target store(const ClusterMember& member) const;
+    // The API at api_url(), or that of one member, for the administrator.
+    ApiEndpoint api(const ClusterMember* member = nullptr) const;
 
     // InvalidArgument for a name (or id) that no member has. "leader" is the present one.
     base::Result<const ClusterMember*> find(const std::string& name_or_id) const;
@@ -132,6 +134,9 @@ class Cluster {
     base::Status wait_ready(base::Millis timeout) const;
 
   private:
+    static constexpr const char* kSystemLeases =
+        "/apis/coordination.k8s.io/v1/namespaces/kube-system/leases/";
+
     explicit Cluster(ClusterOptions options) : options_(std::move(options)) {}
     // The steps of start().
     base::Status start_api_servers();
@@ -139,15 +144,13 @@ class Cluster {
     base::Status start_candidates(base::Millis timeout);
     base::Status start_haproxy();
     base::Status start_hollow_nodes();
-    // Until api_url() answers: through the load balancer, where there is one.
-    base::Status wait_api(base::Millis timeout) const;
     // Until all hollow nodes have registered, and pods can be created in the default namespace.
     base::Status wait_nodes(base::Millis timeout) const;
     // The loopback address of the health and metrics ports of the controllers and the scheduler
     // with this index.
     static std::string component_address(std::size_t index);
     // With the end of its log, since a CI job discards the directory.
-    static base::Error exit_error(const std::string& what, const Daemon& daemon);
+    base::Error exit_error(const std::string& what) const;
     // Of all its daemons, in the order in which they stop.
     std::vector<std::string> daemon_names() const;
     // Frees the Lease if `stopped` has left it behind, after a kill or in a clone.
@@ -159,7 +162,9 @@ class Cluster {
                                     std::vector<std::string>* command) const;
     // Of the store's cluster: its members' ids follow from it.
     std::string token() const;
-    base::Status wait_for_path(const std::string& path, base::Millis timeout) const;
+    // Until `server` returns 200 for `path`. It fails at once if one of `daemons` has exited.
+    base::Status wait_for_path(const ApiEndpoint& server, const std::string& path,
+                               const std::vector<std::string>& daemons, base::Millis timeout) const;
     base::Status choose_ports();
     // "name=URL" of each member.
     std::vector<std::string> initial_cluster() const;

@@ -9,14 +9,12 @@
 #include <array>
 #include <boost/json.hpp>
 
-#include "api/codec/json.h"
 #include "api/codec/quote.h"
 #include "base/candidate.h"
 #include "base/file.h"
 #include "hosts/local/cluster.h"
-#include "hosts/node/host_api.h"
+#include "hosts/node/config_check.h"
 #include "hosts/supervisor/role_channel.h"
-#include "hosts/system/http_call.h"
 #include "hosts/system/retry.h"
 #include "net/pki.h"
 
@@ -99,7 +97,7 @@ base::Status Cluster::make_process_configurations() const {
 base::Status Cluster::start_process(const ClusterProcess& process) {
     if (daemon(process.name).pid() != 0) return {};
     const std::string file = path(process.name, "config.yaml");
-    std::vector<std::string> command{coxswain_program(), process.role, "--config", file};
+    std::vector<std::string> command{server_program(), process.role, "--config", file};
     if (process.lease.empty()) {
         TRY(const std::string own, base::read_file(file));
         TRY(const std::string shared,
@@ -116,19 +114,13 @@ base::Status Cluster::start_api_servers() {
 }
 
 void Cluster::release_abandoned_lease(const ClusterProcess& stopped) const {
-    constexpr base::Millis kTimeout{3000};
-    const std::string url =
-        fmt::format("{}/apis/coordination.k8s.io/v1/namespaces/kube-system/leases/{}", api_url(),
-                    stopped.lease);
-    const auto response = http_call(url, admin_tls(), kTimeout);
-    if (!response) return;
-    const auto lease = api::parse_json(response->text()).value_or(nullptr);
+    const auto lease = api().call("GET", kSystemLeases + stopped.lease).value_or(nullptr);
     if (base::candidate_name(string_at(lease, "/spec/holderIdentity")) != stopped.name) return;
     const std::string version = string_at(lease, "/metadata/resourceVersion");
     // The standby may take over meanwhile. After any other failure, the Lease expires.
     const boost::json::object patch{{"metadata", boost::json::object{{"resourceVersion", version}}},
                                     {"spec", boost::json::object{{"holderIdentity", ""}}}};
-    (void)http_call(url, admin_tls(), kTimeout, boost::json::serialize(patch), "PATCH");
+    (void)api().call("PATCH", kSystemLeases + stopped.lease, patch);
 }
 
 base::Status Cluster::start_candidates(base::Millis timeout) {
@@ -143,7 +135,7 @@ base::Status Cluster::start_candidates(base::Millis timeout) {
         const bool is_settled = retry_for(timeout, [&] {
             return process.pid() == 0 || !lease_holder(members_.front(), one.lease).empty();
         });
-        if (process.pid() == 0) return exit_error(one.name, process);
+        if (process.pid() == 0) return exit_error(one.name);
         if (!is_settled)
             return base::unavailable(
                 fmt::format("no process holds the Lease {}; see {}", one.lease, process.log()));

@@ -116,14 +116,11 @@ base::Status Cluster::relocate(std::uint16_t base_port) {
 base::Status Cluster::copy_to(const std::string& directory) const {
     // Without one, all members' data is copied, and relocate() takes the newest.
     const ClusterMember* leader = nullptr;
-    Target source;
     if (is_running()) {
         TRY_VOID(open(options_.directory));
         const auto found = find("leader");
         if (!found) return found.error().with_context("start all members, or stop them all");
         leader = *found;
-        TRY(source.endpoints.emplace_back(), net::Endpoint::parse(member_url(*leader, "client")));
-        source.tls = admin_tls();
     }
     TRY_VOID(base::make_directories(directory, 0700));
     TRY(const auto lock, base::PlaceInUse::claim(directory));
@@ -145,7 +142,9 @@ base::Status Cluster::copy_to(const std::string& directory) const {
     }
     if (ec) return base::errno_error(ec.value(), "list " + options_.directory);
     if (leader)
-        TRY_VOID(call_bytes(source, "/coxswainpb.Members/Flush", "", std::chrono::minutes(1)));
+        TRY_VOID(store(*leader)
+                     .within(std::chrono::minutes(1))
+                     .call_bytes("/coxswainpb.Members/Flush", ""));
     // Without cluster.yaml, no command could complete or remove a partial copy.
     absl::Cleanup discard = [&] {
         for (const auto& entry : fs::directory_iterator(directory, ec))

@@ -9,9 +9,10 @@
 #include <thread>
 
 #include "api/codec/json.h"
+#include "api/status.h"
 #include "base/file.h"
 #include "hosts/local/owned.h"
-#include "hosts/system/http_call.h"
+#include "hosts/node/config_check.h"
 
 namespace tools {
 
@@ -19,27 +20,14 @@ namespace json = boost::json;
 
 namespace {
 
-// Empty unless the pointer leads to a string.
-std::string string_at(const json::value& value, const char* pointer) {
-    boost::system::error_code ec;
-    const json::value* found = value.find_pointer(pointer, ec);
-    return found != nullptr && found->is_string() ? std::string(found->get_string()) : "";
-}
-
-const json::array* array_at(const json::value& value, const char* pointer) {
-    boost::system::error_code ec;
-    const json::value* found = value.find_pointer(pointer, ec);
-    return found != nullptr ? found->if_array() : nullptr;
-}
-
+// Errors have only the server's message, because the caller names the manifest.
 base::Result<json::value> request_json(const Cluster& cluster, const std::string& method,
-                                       const std::string& path, const std::string& body) {
-    TRY(const auto response, http_call(cluster.api_url() + path, cluster.admin_tls(),
-                                       std::chrono::minutes(1), body, method));
-    auto value = api::parse_json(response.text());
-    if (response.status / 100 == 2) return value;
-    return base::invalid_argument(value ? string_at(*value, "/message")
-                                        : fmt::format("{} returned {}", path, response.status));
+                                       const std::string& path, const json::value& body = nullptr) {
+    ApiEndpoint server = cluster.api();
+    server.timeout = std::chrono::minutes(1);
+    auto out = server.call(method, path, body);
+    if (!out) return api::from_status(api::to_status(out.error()));
+    return out;
 }
 
 base::Status apply_manifest(const Cluster& cluster, const Manifest& object) {
@@ -49,14 +37,12 @@ base::Status apply_manifest(const Cluster& cluster, const Manifest& object) {
             ? "/api/"
             : "/apis/" + net::percent_encode(object.api_version.substr(0, slash)) + "/";
     path += net::percent_encode(object.api_version.substr(slash + 1));
-    TRY(const json::value discovery, request_json(cluster, "GET", path, ""));
-    const json::array* resources = array_at(discovery, "/resources");
-    for (const json::value& resource : resources != nullptr ? *resources : json::array()) {
+    TRY(const json::value discovery, request_json(cluster, "GET", path));
+    for (const json::value& resource : array_at(discovery, "/resources")) {
         const std::string plural = string_at(resource, "/name");
         if (string_at(resource, "/kind") != object.kind || plural.find('/') != plural.npos)
             continue;
-        const json::value* namespaced = resource.get_object().if_contains("namespaced");
-        if (namespaced != nullptr && *namespaced == true)
+        if (value_at(resource, "/namespaced") == true)
             path += "/namespaces/" + net::percent_encode(object.namespace_name.empty()
                                                              ? "default"
                                                              : object.namespace_name);
@@ -83,10 +69,10 @@ base::Result<ClusterFixture> ClusterFixture::read(const FixtureSources& sources)
     if (output < 0) return base::errno_error(errno, "memfd_create");
     const absl::Cleanup close_output = [&] { ::close(output); };
     TRY(const int code,
-        run_owned({coxswain_program(), "__fixture", api::json_text(request)}, output));
+        run_owned({server_program(), "__fixture", api::json_text(request)}, output));
     if (code > 1)
         return base::internal_error(
-            fmt::format("{} could not read the manifests: exit code {}", coxswain_program(), code));
+            fmt::format("{} could not read the manifests: exit code {}", server_program(), code));
     TRY(const auto text, base::Mapping::of(output, ::lseek(output, 0, SEEK_END), "the manifests"));
     if (code == 1) return base::invalid_argument(std::string(text.bytes()));
     TRY(const json::value fixture, api::parse_json(text.bytes()));
@@ -100,7 +86,7 @@ base::Result<ClusterFixture> ClusterFixture::read(const FixtureSources& sources)
                                  .kind = string_at(item, "/object/kind"),
                                  .namespace_name = string_at(item, "/object/metadata/namespace"),
                                  .name = string_at(item, "/object/metadata/name"),
-                                 .json = api::json_text(item.at("object")),
+                                 .json = item.at("object"),
                                  .is_optional = item.at("optional").as_bool()});
     return out;
 }

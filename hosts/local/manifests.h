@@ -14,7 +14,7 @@ struct Manifest {
     std::string kind;
     std::string namespace_name;
     std::string name;
-    std::string json;
+    boost::json::value json;
     bool is_optional = false;  // dumped or implied: if it is rejected, it is skipped
 };
 

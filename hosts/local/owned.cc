@@ -3,16 +3,15 @@
 #include <absl/cleanup/cleanup.h>
 #include <fcntl.h>
 #include <fmt/format.h>
-#include <sys/prctl.h>
 #include <sys/stat.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
 #include <csignal>
-#include <cstring>
 #include <filesystem>
 #include <thread>
 
+#include "base/program.h"
 #include "base/random.h"
 #include "hosts/local/cluster.h"
 
@@ -71,9 +70,6 @@ OwnedDirectory::~OwnedDirectory() {
 }
 
 base::Result<int> run_owned(std::vector<std::string> command, int output) {
-    std::vector<char*> argv(command.size() + 1);
-    for (std::size_t i = 0; i < command.size(); ++i)
-        argv[i] = command[i].data();
     // If it is ignored, children cannot be waited for.
     std::signal(SIGCHLD, SIG_DFL);
     sigset_t awaited;
@@ -84,28 +80,21 @@ base::Result<int> run_owned(std::vector<std::string> command, int output) {
         sigaddset(&awaited, signal);
     ::sigprocmask(SIG_BLOCK, &awaited, &before);
     const absl::Cleanup unblock = [&] { ::sigprocmask(SIG_SETMASK, &before, nullptr); };
-    const pid_t parent = ::getpid();
-    const pid_t child = ::fork();
-    if (child < 0) return base::errno_error(errno, "fork");
-    if (child == 0) {
-        if (::prctl(PR_SET_PDEATHSIG, SIGKILL) != 0 || ::getppid() != parent) ::_exit(126);
-        ::sigprocmask(SIG_SETMASK, &before, nullptr);
-        ::dup2(output, STDOUT_FILENO);
-        ::execvp(argv[0], argv.data());
-        const int why = errno;
-        fmt::print(stderr, "coxctl: cannot run {:?}: {}\n", command[0], std::strerror(why));
-        ::_exit(why == ENOENT ? 127 : 126);
+    const auto started = base::Program::start(
+        {.command = std::move(command), .input = "", .output = output, .orphan_signal = SIGKILL});
+    if (!started) {
+        fmt::print(stderr, "coxctl: cannot {}\n", started.error().message);
+        return started.error().code == base::Code::kNotFound ? 127 : 126;
     }
-    for (int status = 0;;) {
-        const pid_t ended = ::waitpid(child, &status, WNOHANG);
-        if (ended < 0) return base::errno_error(errno, "wait");
-        if (ended > 0) return WIFSIGNALED(status) ? 128 + WTERMSIG(status) : WEXITSTATUS(status);
+    for (base::Program& child = **started;;) {
+        if (const auto& exit = child.poll())
+            return exit->signal != 0 ? 128 + exit->signal : exit->code;
         siginfo_t info{};
         const timespec patience{.tv_sec = 1};  // in case another thread gets SIGCHLD
         const int signal = ::sigtimedwait(&awaited, &info, &patience);
         // A terminal has sent its interrupt to the command too.
         if (signal > 0 && signal != SIGCHLD && (signal != SIGINT || info.si_code != SI_KERNEL))
-            ::kill(child, signal);
+            child.send(signal);
     }
 }
 

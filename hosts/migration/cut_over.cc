@@ -96,7 +96,7 @@ class CutOver {
         say("starting the datastore, which needs a quorum of the nodes");
         TRY_VOID(host_.wait_ready(kPodTimeout));
         TRY(const Target store, host_target(host_));
-        StoreSession session(store, store.timeout);
+        StoreSession session(store);
         TRY_VOID(retry_for(kRetryTime, [&] {
             return commit_txn(session, deletion_of_prefix(kSealedClusterKey));
         }));

@@ -12,7 +12,7 @@
 #include "client/kubeconfig.h"
 #include "hosts/keys/api_names.h"
 #include "hosts/keys/host_files.h"
-#include "hosts/system/http_call.h"
+#include "hosts/node/node_call.h"
 #include "hosts/system/own_address.h"
 #include "hosts/upstream_flags/table.h"
 #include "hosts/upstream_flags/translate.h"
@@ -294,10 +294,8 @@ base::Result<ApiEndpoint> KubeadmNode::api() const {
 base::Result<std::string> KubeadmNode::get(const std::string& path) const {
     TRY(const ApiEndpoint server, api());
     const std::string url = server.url + path;
-    const auto response = http_call(url, server.tls, base::Millis(10'000));
-    if (!response) return response.error().with_context(url);
-    if (response->status == 200) return std::string(response->text());
-    return base::unavailable(fmt::format("{} returned {}", url, response->status));
+    auto body = http_get(url, server.tls, base::Millis(10'000));
+    return body ? std::move(body) : body.error().with_context(url);
 }
 
 base::Status check_disk_space(const std::string& directory, std::uint64_t database_bytes) {

@@ -59,7 +59,7 @@ base::Result<MigratingNode> MigratingNode::open(const MigrateOptions& options) {
         return base::invalid_argument("etcd's --advertise-client-urls must be an https URL");
     out.etcd = std::move(*etcd);
     out.etcd.timeout = base::Millis(15'000);
-    out.session = std::make_unique<StoreSession>(out.etcd, out.etcd.timeout);
+    out.session = std::make_unique<StoreSession>(out.etcd);
     return out;
 }
 

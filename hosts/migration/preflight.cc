@@ -26,11 +26,11 @@ base::Status check_no_etcd_users(ImportSource& source) {
 }
 
 base::Status check_etcd_members(const MigratingNode& node) {
-    TRY(const auto list, members_of(node.etcd));
-    for (const auto& member : list.members())
-        if (member.islearner() || member.clienturls().empty())
+    TRY(const auto list, current_members(node.etcd));
+    for (const ClusterNode& member : list.nodes)
+        if (member.is_learner || member.client_url.empty())
             return base::invalid_argument(
-                fmt::format("etcd's member {:x} is still joining; wait or remove it", member.id()));
+                fmt::format("etcd's member {:x} is still joining; wait or remove it", member.id));
     TRY(const auto leases, read_prefix(*node.session, "/registry/masterleases/"));
     // A node that has just changed over has both kube-apiserver's IP and Coxswain's IP:PORT.
     const std::string port = fmt::format(":{}", node.kubeadm.listens[0].port);
@@ -40,10 +40,10 @@ base::Status check_etcd_members(const MigratingNode& node) {
         std::erase_if(ip, [](char c) { return c == '[' || c == ']'; });
         servers.insert(ip);
     }
-    if (std::ssize(servers) <= list.members_size()) return {};
+    if (std::ssize(servers) <= std::ssize(list.nodes)) return {};
     return base::invalid_argument(
         fmt::format("there are {} API servers for {} etcd members; stop those without a member",
-                    servers.size(), list.members_size()));
+                    servers.size(), std::ssize(list.nodes)));
 }
 
 // As the new server will call them: from the host.
@@ -70,7 +70,7 @@ base::Status MigratingNode::check_cluster() {
         boost::system::error_code ignored;
         kubeadm.check_version(json::parse(*version, ignored));
     }
-    const auto status = member_status(*session);
+    const auto status = session->call(etcdserverpb::StatusRequest());
     if (!status) return status.error().with_context("etcd");
     for (const auto& error : status->errors())
         kubeadm.blockers.push_back("etcd is not healthy: " + error);

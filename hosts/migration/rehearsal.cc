@@ -5,6 +5,7 @@
 #include <boost/json.hpp>
 
 #include "base/ports.h"
+#include "base/program.h"
 #include "base/random.h"
 #include "base/seal.h"
 #include "client/kubeconfig.h"
@@ -15,7 +16,6 @@
 #include "hosts/operations/recovery.h"
 #include "hosts/system/progress.h"
 #include "hosts/system/retry.h"
-#include "hosts/system/shell.h"
 #include "hosts/system/temporary_directory.h"
 #include "kvstore/admin/snapshots.h"
 
@@ -49,12 +49,7 @@ class Rehearsal {
             return bool(http_get(api.url + "/readyz", api.tls, api.timeout));
         };
         retry_for(base::Millis(120'000), [&] { return server.pid() == 0 || is_ready(); });
-        if (!is_ready()) {
-            TRY(const std::string log, base::read_file(server.log()));
-            return base::unavailable(
-                "the server is not ready: " +
-                log.substr(log.size() - std::min<std::size_t>(log.size(), 1000)));
-        }
+        if (!is_ready()) return base::unavailable("the server is not ready: " + server.log_tail());
         TRY_VOID(try_kubeconfigs(api));
         TRY_VOID(read_all_objects(api));
         validate_custom_resources(host);
@@ -67,13 +62,12 @@ class Rehearsal {
     base::Status try_way_back() const {
         TRY_VOID(check_etcd_directories(node_.etcd_pod));
         TRY(const TemporaryDirectory scratch, make_temporary_directory(directory_));
-        const std::string command = fmt::format(
-            "{} snapshot restore {} --data-dir={}/data >/dev/null 2>&1",
-            shell_word(node_.options.etcdutl), shell_word(snapshot()), shell_word(*scratch));
+        const auto run =
+            base::run_program({.command = {node_.options.etcdutl, "snapshot", "restore", snapshot(),
+                                           "--data-dir=" + *scratch + "/data"},
+                               .merges_errors = true});
         std::error_code ignored;
-        // NOLINTNEXTLINE(bugprone-command-processor): every word is quoted
-        if (std::system(command.c_str()) == 0 &&
-            fs::exists(*scratch + "/data/member/snap/db", ignored))
+        if (run && run->exit.is_success() && fs::exists(*scratch + "/data/member/snap/db", ignored))
             return {};
         return base::invalid_argument(fmt::format(
             "--etcdutl {} cannot restore a snapshot; install the etcdutl of the image {}",
@@ -213,7 +207,7 @@ class Rehearsal {
 }  // namespace
 
 base::Status rehearse_migration(MigratingNode* node, std::vector<std::string>* warnings) {
-    TRY(const auto status, member_status(*node->session));
+    TRY(const auto status, node->session->call(etcdserverpb::StatusRequest()));
     // Not /tmp, which may be in memory.
     const char* parent = std::getenv("TMPDIR");
     TRY(const TemporaryDirectory directory,

@@ -36,23 +36,20 @@ void report_missing(const std::string& command, const std::string& missing, std:
 
 }  // namespace
 
-base::Result<pb::StatusResponse> member_status(StoreSession& member) {
-    return member.call<pb::StatusResponse>("/etcdserverpb.Maintenance/Status", pb::StatusRequest());
-}
-
 base::Status wait_for_all_members(const Target& store, const std::string& command) {
     for (std::string reported;; std::this_thread::sleep_for(base::Millis(250))) {
-        TRY(const auto list, retry_for(kStorePatience, [&] { return members_of(store); }));
+        TRY(const auto list, retry_for(kStorePatience, [&] { return current_members(store); }));
         std::string missing;
-        for (const auto& member : list.members())
-            if (member.clienturls().empty()) missing += " " + member.name();
+        for (const ClusterNode& member : list.nodes)
+            if (member.client_url.empty()) missing += " " + member.name;
         if (missing.empty()) return {};
         report_missing(command, missing, &reported);
     }
 }
 
 base::Result<Rendezvous> Rendezvous::open(StoreSession& member, std::string command) {
-    TRY(const auto status, retry_for(kStorePatience, [&] { return member_status(member); }));
+    TRY(const auto status,
+        retry_for(kStorePatience, [&] { return member.call(pb::StatusRequest()); }));
     Rendezvous out(member, std::move(command));
     out.id_ = fmt::format("{:x}", status.header().member_id());
     // The keys travel with the data, but must mean nothing to another cluster.
@@ -68,14 +65,13 @@ base::Result<Rendezvous::Places> Rendezvous::decision() const {
 base::Status Rendezvous::announce(const Place& own, bool is_ready) const {
     pb::LeaseGrantRequest grant;
     grant.set_ttl(kAnnouncementSeconds);
-    TRY(const auto lease,
-        member_.call<pb::LeaseGrantResponse>("/etcdserverpb.Lease/LeaseGrant", grant));
+    TRY(const auto lease, member_.call(grant));
     pb::PutRequest put;
     put.set_key(prefix_ + id_ + "/");
     put.set_value(fmt::format("{} {} {} {} {}\n", is_ready ? "ready" : "present", id_, own.name,
                               own.peer_url, own.client_url));
     put.set_lease(lease.id());
-    TRY_VOID(member_.call<pb::PutResponse>("/etcdserverpb.KV/Put", put));
+    TRY_VOID(member_.call(put));
     return {};
 }
 
@@ -83,15 +79,14 @@ base::Result<Rendezvous::Places> Rendezvous::poll(bool is_ready, std::string* mi
     missing->clear();
     TRY(auto keys, read_prefix(member_, prefix_));
     if (keys.contains("decision")) return parse_places(keys["decision"].value());
-    TRY(const auto list, member_.call<pb::MemberListResponse>("/etcdserverpb.Cluster/MemberList",
-                                                              pb::MemberListRequest()));
+    TRY(const Membership list, member_.call(pb::MemberListRequest()));
     pb::TxnRequest txn = hosts::put_at(0, prefix_ + "decision", "");
     std::string& lines = *txn.mutable_success(0)->mutable_request_put()->mutable_value();
     bool is_complete = true;
-    for (const auto& member : list.members()) {
-        const std::string id = fmt::format("{:x}", member.id());
+    for (const ClusterNode& member : list.nodes) {
+        const std::string id = fmt::format("{:x}", member.id);
         const mvccpb::KeyValue& kv = keys[id + "/"];
-        if (kv.value().empty() && id != id_) *missing += " " + member.name();
+        if (kv.value().empty() && id != id_) *missing += " " + member.name;
         if (kv.value().empty() || (is_ready && !kv.value().starts_with("ready ")))
             is_complete = false;
         lines += kv.value();
@@ -141,10 +136,10 @@ base::Result<std::int64_t> Rendezvous::fence() const {
     alarm.set_alarm(pb::CORRUPT);
     alarm.set_memberid(hosts::kFenceMember);
     return retry_for(kStorePatience, [&]() -> base::Result<std::int64_t> {
-        TRY(const auto before, member_status(member_));
+        TRY(const auto before, member_.call(pb::StatusRequest()));
         if (hosts::is_fenced(before)) return before.header().revision();
-        TRY_VOID(member_.call<pb::AlarmResponse>("/etcdserverpb.Maintenance/Alarm", alarm));
-        TRY(const auto after, member_status(member_));
+        TRY_VOID(member_.call(alarm));
+        TRY(const auto after, member_.call(pb::StatusRequest()));
         if (hosts::is_fenced(after)) return after.header().revision();
         return base::unavailable("the datastore does not report the alarm that stops its writes");
     });

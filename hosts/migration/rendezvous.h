@@ -13,7 +13,6 @@ namespace tools {
 
 inline constexpr const char* kMigrationPrefix = "/coxswain/migration/";
 
-base::Result<etcdserverpb::StatusResponse> member_status(StoreSession& member);
 // Returns once every member of a restored cluster has started, and so has its copy of the data.
 // Meanwhile it names the others, on which `command` has to run.
 base::Status wait_for_all_members(const Target& store, const std::string& command);

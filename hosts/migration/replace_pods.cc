@@ -41,9 +41,7 @@ base::Status take_turn(const MigratingNode& node) {
 }
 
 base::Status release_turn(const MigratingNode& node) {
-    TRY(const auto list,
-        node.session->call<etcdserverpb::MemberListResponse>("/etcdserverpb.Cluster/MemberList",
-                                                             etcdserverpb::MemberListRequest()));
+    TRY(const auto list, node.session->call(etcdserverpb::MemberListRequest()));
     if (list.members_size() > 1) std::this_thread::sleep_for(kBalancerRise);
     TRY_VOID(commit_txn(*node.session, deletion_of_prefix(migration_key(kTurnKey))));
     return {};

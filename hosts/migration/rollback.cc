@@ -3,6 +3,7 @@
 
 #include <filesystem>
 
+#include "base/program.h"
 #include "hosts/coordination/put_at.h"
 #include "hosts/migration/migrating_node.h"
 #include "hosts/node/host_store.h"
@@ -10,7 +11,6 @@
 #include "hosts/system/own_address.h"
 #include "hosts/system/progress.h"
 #include "hosts/system/retry.h"
-#include "hosts/system/shell.h"
 #include "kvstore/admin/snapshots.h"
 
 namespace tools {
@@ -88,18 +88,20 @@ base::Status stage_etcd_data(const MigratingNode& node, const MasterHost& host, 
     fs::remove_all(staging_directory(node), ignored);
     const Rendezvous::Place own = etcd_place(node);
     // Members with different revisions get different cluster IDs, and reject each other.
-    const std::string command = fmt::format(
-        "{} snapshot restore {} --data-dir={} --name={} --initial-advertise-peer-urls={} "
-        "--initial-cluster={} --initial-cluster-token=coxswain-{} >{} 2>&1",
-        shell_word(node.options.etcdutl), shell_word(file), shell_word(staging_directory(node)),
-        shell_word(own.name), shell_word(own.peer_url), shell_word(members), summary.revision,
-        shell_word(log));
-    // NOLINTNEXTLINE(bugprone-command-processor): every word is quoted
-    if (std::system(command.c_str()) != 0 ||
-        !fs::exists(staging_directory(node) + "/member/snap/db", ignored))
+    const auto run = base::run_program(
+        {.command = {node.options.etcdutl, "snapshot", "restore", file,
+                     "--data-dir=" + staging_directory(node), "--name=" + own.name,
+                     "--initial-advertise-peer-urls=" + own.peer_url,
+                     "--initial-cluster=" + members,
+                     fmt::format("--initial-cluster-token=coxswain-{}", summary.revision)},
+         .merges_errors = true});
+    if (!run || !run->exit.is_success() ||
+        !fs::exists(staging_directory(node) + "/member/snap/db", ignored)) {
+        (void)base::write_file_atomic(log, run ? run->output : run.error().message + "\n");
         return base::invalid_argument(
             fmt::format("--etcdutl {} failed, see {}; install the etcdutl of the image {}",
                         node.options.etcdutl, log, node.etcd_pod.image));
+    }
     fs::remove(log, ignored);
     return base::sync_directory(staging_directory(node));
 }
@@ -109,7 +111,7 @@ base::Status rehearse(MigratingNode* node, const MasterHost& host, const Target&
                       StoreSession& session) {
     TRY_VOID(check_etcd_directories(node->etcd_pod));
     TRY_VOID(check_credentials(*node, host));
-    TRY(const auto status, member_status(session));
+    TRY(const auto status, session.call(etcdserverpb::StatusRequest()));
     TRY_VOID(check_disk_space(node->etcd_pod.value("data-dir"), status.dbsize()));
     TRY_VOID(stage_etcd_data(*node, host, store, {{"", etcd_place(*node)}}, 0));
     TRY(const auto source, open_snapshot_source(rollback_snapshot(host), "/registry/"));
@@ -128,7 +130,7 @@ base::Status restore_etcd(MigratingNode* node) {
     TRY(const MasterHost host, MasterHost::open(node->options.host.directory));
     TRY_VOID(host.start());
     TRY(const Target store, host_target(host, {host.client_url()}));
-    StoreSession session(store, store.timeout);
+    StoreSession session(store);
     TRY(const auto rendezvous, Rendezvous::open(session, kRollbackCommand));
     TRY(const auto decided, rendezvous.decision());
     if (decided.empty()) TRY_VOID(rehearse(node, host, store, session));

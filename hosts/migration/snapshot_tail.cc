@@ -17,17 +17,14 @@ base::Result<std::int64_t> probe_revision(StoreSession& source,
     pb::RangeRequest request;
     request.set_key("/");
     request.set_revision(std::max<std::int64_t>(snapshot.compacted, 1));
-    TRY(const auto response, source.call<pb::RangeResponse>("/etcdserverpb.KV/Range", request));
+    TRY(const auto response, source.call(request));
     return response.header().revision();
 }
 
 base::Task<void> read_events(base::Loop* loop, const Target* source, std::int64_t after,
                              kvstore::SnapshotTail* tail) {
-    constexpr const char* kWatch = "/etcdserverpb.Watch/Watch";
-    net::GrpcChannelOptions options = source->channel();
-    options.max_message = INT32_MAX;  // etcd sends 1,000 revisions at a time
-    net::GrpcChannel channel(*loop, options);
-    CO_TRY(auto stream, co_await channel.open(kWatch, source->timeout));
+    net::GrpcChannel channel(*loop, source->channel());
+    CO_TRY(auto stream, co_await channel.open(Rpc<pb::WatchRequest>::kPath, source->timeout));
     pb::WatchRequest request;
     request.mutable_create_request()->set_key(std::string(1, '\0'));
     request.mutable_create_request()->set_range_end(std::string(1, '\0'));
@@ -51,18 +48,15 @@ base::Task<void> read_events(base::Loop* loop, const Target* source, std::int64_
 }
 
 base::Status read_leases(StoreSession& source, kvstore::SnapshotTail* tail) {
-    constexpr const char* kTimeToLive = "/etcdserverpb.Lease/LeaseTimeToLive";
-    TRY(const auto list, source.call<pb::LeaseLeasesResponse>("/etcdserverpb.Lease/LeaseLeases",
-                                                              pb::LeaseLeasesRequest()));
+    TRY(const auto list, source.call(pb::LeaseLeasesRequest()));
     std::map<std::int64_t, StoreSession::Answer> responses;
     for (const auto& lease : list.leases()) {
         pb::LeaseTimeToLiveRequest request;
         request.set_id(lease.id());
-        responses[lease.id()] = source.begin(kTimeToLive, request.SerializeAsString());
+        responses[lease.id()] = source.begin(request);
     }
     for (auto& [id, response] : responses) {
-        TRY(const auto lease,
-            source.read<pb::LeaseTimeToLiveResponse>(kTimeToLive, std::move(response)));
+        TRY(const auto lease, source.read<pb::LeaseTimeToLiveRequest>(std::move(response)));
         if (lease.grantedttl() <= 0)
             return base::unavailable(fmt::format("the source reports no TTL for lease {:x}", id));
         tail->lease_ttl_seconds[id] = lease.grantedttl();
@@ -79,7 +73,7 @@ base::Status check_not_compacted(StoreSession& source, const kvstore::SnapshotSu
 
 base::Result<kvstore::SnapshotTail> read_tail(const Target& source,
                                               const kvstore::SnapshotSummary& snapshot) {
-    StoreSession session(source, source.timeout);
+    StoreSession session(source);
     kvstore::SnapshotTail tail;
     TRY(tail.revision, probe_revision(session, snapshot));
     TRY_VOID(base::run_blocking<void>(

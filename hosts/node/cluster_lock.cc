@@ -35,8 +35,7 @@ base::Result<std::unique_ptr<ClusterLock>> ClusterLock::acquire(const MasterHost
     pb::LeaseGrantRequest sample;
     sample.set_ttl(1);
     const auto began = std::chrono::steady_clock::now();
-    const auto wrote =
-        call_at<pb::LeaseGrantResponse>(store, "/etcdserverpb.Lease/LeaseGrant", sample);
+    const auto wrote = store.call(sample);
     if (!wrote && kvstore::errors::is(wrote.error(), kvstore::errors::no_space()))
         return base::Error(
             base::Code::kResourceExhausted,
@@ -60,21 +59,20 @@ ClusterLock::~ClusterLock() {
     renewer_ = {};
     pb::TxnRequest txn = if_held_by(holder_);
     txn.add_success()->mutable_request_delete_range()->set_key(kLockKey);
-    (void)call_at<pb::TxnResponse>(store_, "/etcdserverpb.KV/Txn", txn);
+    (void)store_.call(txn);
 }
 
 // Moves the key to a new lease, if it is ours or free.
 base::Status ClusterLock::renew() const {
     pb::LeaseGrantRequest grant;
     grant.set_ttl(std::chrono::ceil<std::chrono::seconds>(3 * store_.timeout).count());
-    TRY(const auto lease,
-        call_at<pb::LeaseGrantResponse>(store_, "/etcdserverpb.Lease/LeaseGrant", grant));
+    TRY(const auto lease, store_.call(grant));
     pb::TxnRequest take = hosts::put_at(0, kLockKey, holder_), keep = if_held_by(holder_);
     take.mutable_success(0)->mutable_request_put()->set_lease(lease.id());
     take.add_failure()->mutable_request_range()->set_key(kLockKey);
     *keep.add_success() = take.success(0);
     *keep.add_failure()->mutable_request_txn() = take;
-    TRY(const auto done, call_at<pb::TxnResponse>(store_, "/etcdserverpb.KV/Txn", keep));
+    TRY(const auto done, store_.call(keep));
     if (done.succeeded() || done.responses(0).response_txn().succeeded()) return {};
     const auto& other = done.responses(0).response_txn().responses(0).response_range().kvs(0);
     return base::Error(base::Code::kAborted, other.value() + " is running; wait for it to end");

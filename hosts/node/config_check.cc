@@ -1,16 +1,13 @@
 #include "hosts/node/config_check.h"
 
-#include <fmt/format.h>
+#include <unistd.h>
 
-#include <array>
-#include <cstdio>
-#include <cstdlib>
 #include <filesystem>
 
 #include "base/file.h"
+#include "base/program.h"
 #include "base/random.h"
 #include "base/seal.h"
-#include "hosts/system/shell.h"
 #include "hosts/system/temporary_directory.h"
 #include "hosts/upstream_flags/table.h"
 
@@ -21,25 +18,28 @@ std::string server_program() {
     return std::filesystem::read_symlink("/proc/self/exe", ignored).parent_path() / "coxswain";
 }
 
+std::string coxctl_program() {
+    return std::filesystem::path(server_program()).replace_filename("coxctl");
+}
+
+base::Result<std::string> system_program(const std::string& name) {
+    for (const char* directory : {"/usr/local/sbin/", "/usr/local/bin/", "/usr/sbin/", "/usr/bin/"})
+        if (::access((directory + name).c_str(), X_OK) == 0) return directory + name;
+    return base::not_found("install " + name + " on this host");
+}
+
 namespace {
 
 // The output, which is the message of InvalidArgument if the server exits with an error.
 base::Result<std::string> ask_server(const char* kind, const std::string& file,
                                      const std::string& data) {
-    const std::string command = fmt::format("exec {} {} {} {}", shell_word(server_program()), kind,
-                                            shell_word(file), shell_word(data));
-    // NOLINTNEXTLINE(bugprone-command-processor): every word is quoted.
-    std::FILE* output = ::popen(command.c_str(), "r");
-    if (output == nullptr) return base::errno_error(errno, command);
-    std::string reason;
-    std::array<char, 4096> buffer{};
-    while (const std::size_t size = std::fread(buffer.data(), 1, buffer.size(), output))
-        reason.append(buffer.data(), size);
-    if (::pclose(output) == 0) return reason;
-    if (reason.empty())
+    const auto run =
+        base::run_program({.command = {server_program(), kind, file, data}, .input = ""});
+    if (run && run->exit.is_success()) return run->output;
+    if (!run || run->output.empty())
         return base::unavailable(server_program() +
                                  " has crashed, or does not run; reinstall it if it is damaged");
-    return base::invalid_argument(reason);
+    return base::invalid_argument(run->output);
 }
 
 base::Status run_check(const char* kind, const std::string& file, const std::string& data) {

@@ -10,8 +10,11 @@
 
 namespace tools {
 
-// The coxswain beside this program.
+// The coxswain and the coxctl beside this program.
 std::string server_program();
+std::string coxctl_program();
+// The path of a program that the system has installed, even if it is not in PATH. NotFound.
+base::Result<std::string> system_program(const std::string& name);
 
 // For `data` below: this node's running member, or etcd during a migration.
 inline constexpr const char* kRunningDatastore = "datastore";

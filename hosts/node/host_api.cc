@@ -2,6 +2,7 @@
 
 #include <boost/json.hpp>
 
+#include "api/status.h"
 #include "hosts/system/http_call.h"
 #include "hosts/system/progress.h"
 #include "hosts/system/retry.h"
@@ -18,15 +19,16 @@ base::Result<json::value> call_api(const MasterHost& host, const std::string& me
 base::Result<json::value> ApiEndpoint::call(const std::string& method, const std::string& path,
                                             const json::value& body) const {
     TRY(const auto response,
-        http_call(url + path, tls, timeout, body.is_null() ? "" : json::serialize(body), method,
+        http_call(url + path, tls, timeout, body.is_null() ? "" : api::json_text(body), method,
                   nullptr, token));
-    boost::system::error_code ec;
-    json::value out = json::parse(response.text(), ec);
-    if (response.status / 100 == 2 && !ec) return out;
-    base::Code code = response.status == 404 ? base::Code::kNotFound : base::Code::kUnavailable;
-    if (response.status == 409) code = base::Code::kAborted;
-    return base::Error(code, method + " " + path + ": " +
-                                 (ec ? std::string(response.text()) : string_at(out, "/message")));
+    auto out = api::parse_json(response.text());
+    const std::string request = method + " " + path;
+    if (response.status / 100 == 2) return out ? std::move(out) : out.error().with_context(request);
+    k8s::io::apimachinery::pkg::apis::meta::v1::Status status;
+    status.set_code(response.status);
+    status.set_reason(out ? string_at(*out, "/reason") : "");
+    status.set_message(out ? string_at(*out, "/message") : std::string(response.text()));
+    return api::from_status(std::move(status)).with_context(request);
 }
 
 const json::value& value_at(const json::value& root, std::string_view pointer) {
@@ -66,7 +68,7 @@ void bind_administrators(const MasterHost& host) {
     const auto bound = retry_for(base::Millis(15'000), [&] {
         const auto made = call_api(
             host, "POST", "/apis/rbac.authorization.k8s.io/v1/clusterrolebindings", binding);
-        return made || made.error().code == base::Code::kAborted ? base::Status() : made.error();
+        return made || api::is_already_exists(made.error()) ? base::Status() : made.error();
     });
     if (!bound)
         say("admin.kubeconfig has no permissions until you bind the group {} to cluster-admin: {}",

@@ -14,8 +14,9 @@ struct ApiEndpoint {
     base::Millis timeout{15'000};
     std::string token{};  // a bearer token, if `tls` has no certificate
 
-    // A PATCH is a merge patch. NotFound for 404, Aborted for 409, and Unavailable for other
-    // failures. Any thread.
+    // `method` is as for http_call(). A rejection has the code and the Status that api::Client
+    // would return: PermissionDenied for 403, AlreadyExists or Aborted for 409, and so on.
+    // Unavailable if the server does not respond. Any thread.
     base::Result<boost::json::value> call(const std::string& method, const std::string& path,
                                           const boost::json::value& body = nullptr) const;
 };

@@ -3,10 +3,7 @@
 #include <fmt/format.h>
 
 #include "base/file.h"
-#include "hosts/system/retry.h"
 #include "hosts/coordination/put_at.h"
-#include "kvstore/errors.h"
-#include "kvstore/proto/rpc.pb.h"
 
 namespace tools {
 
@@ -44,24 +41,40 @@ base::Result<std::string> lasting_authority(const MasterHost& host, std::chrono:
 
 }  // namespace
 
-base::Result<pb::MemberListResponse> members_of(const Target& store) {
+Membership::Membership(const pb::MemberListResponse& list)
+    : cluster_id(list.header().cluster_id()) {
+    for (const auto& m : list.members())
+        nodes.push_back({m.name().empty() ? fmt::format("{:x}", m.id()) : m.name(),
+                         m.clienturls().empty() ? "" : m.clienturls(0),
+                         m.peerurls().empty() ? "" : m.peerurls(0), m.id(), m.islearner()});
+}
+
+const ClusterNode* Membership::find(std::string_view name_or_id) const {
+    for (const ClusterNode& node : nodes)
+        if (node.name == name_or_id || fmt::format("{:x}", node.id) == name_or_id) return &node;
+    return nullptr;
+}
+
+base::Result<Membership> known_members(const Target& store) {
+    TRY(const auto list, store.call(pb::MemberListRequest()));
+    return Membership(list);
+}
+
+base::Result<Membership> current_members(const Target& store) {
     pb::MemberListRequest request;
     request.set_linearizable(true);
-    return call_at<pb::MemberListResponse>(store, "/etcdserverpb.Cluster/MemberList", request);
+    TRY(const auto list, store.call(request));
+    return Membership(list);
 }
 
 base::Status remove_member(const Target& store, std::uint64_t id) {
     pb::MemberRemoveRequest request;
     request.set_id(id);
-    base::Status done;
     // A member that has just restarted counts only after a moment.
-    const bool is_decided = retry_for(base::Millis(10'000), [&] {
-        const auto removed = call_at<pb::MemberRemoveResponse>(
-            store, "/etcdserverpb.Cluster/MemberRemove", request);
-        done = removed ? base::Status() : removed.error();
-        return done || !kvstore::errors::is(done.error(), kvstore::errors::unhealthy());
-    });
-    if (done) return done;
+    const auto done =
+        call_despite(kvstore::errors::unhealthy(), base::Millis(10'000), store, request);
+    if (done) return {};
+    const bool is_decided = !kvstore::errors::is(done.error(), kvstore::errors::unhealthy());
     return done.error().with_context(
         is_decided ? "the removal of the member is not confirmed, see coxctl member list"
                    : "the other members would have no quorum, see coxctl doctor");
@@ -69,31 +82,26 @@ base::Status remove_member(const Target& store, std::uint64_t id) {
 
 base::Status update_peer_url(const MasterHost& host) {
     TRY(const Target known, host_target(host));
-    TRY(const auto list, call_at<pb::MemberListResponse>(known, "/etcdserverpb.Cluster/MemberList",
-                                                         pb::MemberListRequest()));
+    TRY(const auto list, known_members(known));
     // Its own master, which the others do not hear, comes last: it may be the only one.
     std::vector<std::string> urls;
     pb::MemberUpdateRequest request;
     request.add_peerurls(host.peer_url());
-    for (const auto& m : list.members())
-        if (m.name() == host.name())
-            request.set_id(m.id());
-        else if (!m.islearner())
-            urls.insert(urls.end(), m.clienturls().begin(), m.clienturls().end());
+    for (const ClusterNode& node : list.nodes)
+        if (node.name == host.name())
+            request.set_id(node.id);
+        else if (!node.is_learner && !node.client_url.empty())
+            urls.push_back(node.client_url);
     urls.push_back(host.client_url());
     TRY(const Target store, host_target(host, std::move(urls)));
-    TRY(const auto done,
-        call_at<pb::MemberUpdateResponse>(store, "/etcdserverpb.Cluster/MemberUpdate", request));
-    (void)done;
+    TRY_VOID(store.call(request));
     return {};
 }
 
 base::Status confirm_client_url(const MasterHost& host) {
     TRY(const Target store, host_target(host));
-    TRY(const auto list, members_of(store));
-    for (const auto& m : list.members())
-        for (const auto& url : m.clienturls())
-            if (url == host.client_url()) return {};
+    TRY(const auto list, current_members(store));
+    if (list.find(&ClusterNode::client_url, host.client_url()) != nullptr) return {};
     return base::not_found("no member advertises the client URL " + host.client_url());
 }
 
@@ -103,14 +111,12 @@ base::Result<std::string> make_join_line(const MasterHost& host, int uses,
     const hosts::NewToken made = hosts::make_token(uses);
     pb::LeaseGrantRequest lease;
     lease.set_ttl(life.count());
-    TRY(const auto granted,
-        call_at<pb::LeaseGrantResponse>(store, "/etcdserverpb.Lease/LeaseGrant", lease));
+    TRY(const auto granted, store.call(lease));
     pb::PutRequest put;
     put.set_key(std::string(hosts::kTokenPrefix) + made.token.id);
     put.set_value(encode(made.token));
     put.set_lease(granted.id());
-    TRY(const auto done, call_at<pb::PutResponse>(store, "/etcdserverpb.KV/Put", put));
-    (void)done;
+    TRY_VOID(store.call(put));
     TRY(const std::string arguments, join_arguments(host, made.text, life));
     return fmt::format("coxctl {} {}", command, arguments);
 }
@@ -125,11 +131,10 @@ base::Result<std::string> join_arguments(const MasterHost& host, const std::stri
 
 base::Result<hosts::Keyring> stored_keyring(const MasterHost& host, std::vector<std::string> urls,
                                             base::Millis timeout) {
-    TRY(Target store, host_target(host, std::move(urls)));
-    store.timeout = timeout;
+    TRY(const Target store, host_target(host, std::move(urls)));
     pb::RangeRequest request;
     request.set_key(std::string(hosts::kKeyringKey));
-    const auto found = call_at<pb::RangeResponse>(store, "/etcdserverpb.KV/Range", request);
+    const auto found = store.within(timeout).call(request);
     if (!found)
         return found.error().with_context(
             "cannot read the specification, which needs a quorum (see coxctl doctor)");
@@ -147,7 +152,7 @@ base::Result<hosts::Keyring> change_keyring(
     for (int attempt = 0; attempt < kAttempts; ++attempt) {
         pb::RangeRequest range;
         range.set_key(std::string(hosts::kKeyringKey));
-        TRY(const auto found, call_at<pb::RangeResponse>(store, "/etcdserverpb.KV/Range", range));
+        TRY(const auto found, store.call(range));
         if (found.kvs_size() == 0)
             return base::not_found("the datastore has no keyring yet; try again in a few seconds");
         TRY(hosts::Keyring keyring, hosts::open_keyring(found.kvs(0).value(), key));
@@ -156,7 +161,7 @@ base::Result<hosts::Keyring> change_keyring(
         TRY(const std::string sealed,
             hosts::seal_keyring(keyring, new_cluster_key.empty() ? key : new_cluster_key));
         const auto txn = hosts::put_at(found.kvs(0).mod_revision(), hosts::kKeyringKey, sealed);
-        TRY(const auto done, call_at<pb::TxnResponse>(store, "/etcdserverpb.KV/Txn", txn));
+        TRY(const auto done, store.call(txn));
         if (!done.succeeded()) continue;
         TRY_VOID(host.files().write_keyring(sealed));
         return keyring;

@@ -1,15 +1,13 @@
 #pragma once
 // What commands on a master's host do in the store of its cluster. Blocking; main thread.
 
+#include <algorithm>
 #include <functional>
 
 #include "hosts/keys/join.h"
-#include "hosts/node/master_host.h"
-#include "kvstore/admin/store_call.h"
-
-namespace etcdserverpb {
-class MemberListResponse;
-}
+#include "hosts/node/node_call.h"
+#include "hosts/system/retry.h"
+#include "kvstore/errors.h"
 
 namespace tools {
 
@@ -17,8 +15,38 @@ namespace tools {
 // answers little, the masters' after it.
 base::Result<Target> host_target(const MasterHost& host, std::vector<std::string> urls = {});
 
-// Who is in it, as of now: it takes a majority.
-base::Result<etcdserverpb::MemberListResponse> members_of(const Target& store);
+// The members of a datastore, in the order in which it lists them.
+struct Membership {
+    // Implicit, because it is the same list.
+    Membership(const etcdserverpb::MemberListResponse& list);
+
+    // By its name or its ID in hex. Null if there is none.
+    const ClusterNode* find(std::string_view name_or_id) const;
+    // The first one whose `field` is `value`, or null.
+    template <class Field>
+    const ClusterNode* find(Field ClusterNode::*field, const Field& value) const {
+        const auto found = std::ranges::find(nodes, value, field);
+        return found == nodes.end() ? nullptr : &*found;
+    }
+
+    std::uint64_t cluster_id = 0;
+    std::vector<ClusterNode> nodes;
+};
+
+// As the member that responds knows them, which needs no quorum.
+base::Result<Membership> known_members(const Target& store);
+// By a linearizable read, which needs a quorum.
+base::Result<Membership> current_members(const Target& store);
+
+// Repeats the call for up to `patience`, while the datastore returns `transient`.
+template <class Request>
+auto call_despite(const base::Error& transient, base::Millis patience, const Target& store,
+                  const Request& request) {
+    return retry_for(
+        patience, [&] { return store.call(request); },
+        [&](const base::Error& error) { return kvstore::errors::is(error, transient); });
+}
+
 base::Status remove_member(const Target& store, std::uint64_t id);
 // Tells the cluster where this host's master listens to the others.
 base::Status update_peer_url(const MasterHost& host);
@@ -43,5 +71,12 @@ base::Result<hosts::Keyring> stored_keyring(const MasterHost& host,
 // now on, and `change` must set the handover.
 base::Result<hosts::Keyring> change_keyring(
     const MasterHost& host, const std::function<base::Status(hosts::Keyring*)>& change, const std::string& new_cluster_key = {});
+
+// The response behind current_members().
+inline base::Result<etcdserverpb::MemberListResponse> members_of(const Target& store) {
+    etcdserverpb::MemberListRequest request;
+    request.set_linearizable(true);
+    return store.call(request);
+}
 
 }  // namespace tools

@@ -6,7 +6,6 @@
 #include "hosts/node/host_store.h"
 #include "hosts/system/http_call.h"
 #include "kvstore/admin/known_peers.h"
-#include "kvstore/proto/rpc.pb.h"
 
 namespace tools {
 
@@ -35,9 +34,8 @@ std::optional<std::string> find_live_cluster(const MasterHost& host,
     std::set<std::string> api_hosts{host.config().value_or(Config()).store.vip};
     for (const std::string& url : client_urls) {
         probes[url] = std::async(std::launch::async, [&] {
-            auto store = host_target(host, {url});
-            if (store) store->timeout = timeout;
-            return store && members_of(*store);
+            const auto store = host_target(host, {url});
+            return store && current_members(store->within(timeout));
         });
         api_hosts.insert(net::Endpoint::parse(url).value_or(net::Endpoint()).host);
     }

@@ -1,6 +1,7 @@
 // MasterHost's process: its systemd units, or else its pid files.
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -26,11 +27,12 @@ namespace {
 constexpr const char* kUnits = "/etc/systemd/system/";
 constexpr base::Millis kCallTimeout{3000};
 
-base::Status run_in_shell(const std::string& command) {
-    // NOLINTNEXTLINE(bugprone-command-processor): only a checked node name is put into it.
-    const int code = std::system(command.c_str());
-    if (code == 0) return {};
-    return base::unavailable("\"" + command + "\" failed");
+base::Status systemctl(std::vector<std::string> words) {
+    words.insert(words.begin(), "systemctl");
+    TRY(const auto run,
+        base::run_program({.command = words, .input = "", .output = STDOUT_FILENO}));
+    if (run.exit.is_success()) return {};
+    return base::unavailable(fmt::format("\"{}\" failed", fmt::join(words, " ")));
 }
 
 // The one that was installed with the programs, by a package or by meson install, and that systemd
@@ -76,7 +78,7 @@ base::Status MasterHost::write_unit(const std::string& program) const {
     const auto text = base::read_file(unit_file());
     if (!text || unit_runs(*text, program)) return {};
     // What starts it with the host leads to that file.
-    TRY_VOID(run_in_shell("systemctl disable --quiet " + unit()));
+    TRY_VOID(systemctl({"disable", "--quiet", unit()}));
     std::error_code ec;
     fs::remove(unit_file(), ec);
     return ec ? base::unavailable("remove " + unit_file() + ": " + ec.message()) : base::Status();
@@ -134,13 +136,14 @@ base::Status MasterHost::configure_service(const std::string& data) const {
     // Replacing the unit of other programs disables the service; start() enables it again.
     if (has_own_unit()) TRY_VOID(write_unit(server_program()));
     TRY_VOID(write_drop_in());
-    return run_in_shell("systemctl daemon-reload");
+    return systemctl({"daemon-reload"});
 }
 
 bool MasterHost::runs() const {
     if (!has_systemd()) return daemon().pid() != 0;
     // It is activating until the API server is ready.
-    return bool(run_in_shell("systemctl is-active " + unit() + " | grep -qxE 'active|activating'"));
+    const auto state = base::run_program({{"systemctl", "is-active", unit()}});
+    return state && (state->output == "active\n" || state->output == "activating\n");
 }
 
 bool MasterHost::starts_at_boot(bool with_vip) const {
@@ -161,29 +164,29 @@ base::Status MasterHost::restart() const {
         return start();
     }
     // Whether it starts with the host stays as it is.
-    TRY_VOID(run_in_shell("systemctl stop " + unit()));
-    return run_in_shell("systemctl start --no-block " + unit());
+    TRY_VOID(systemctl({"stop", unit()}));
+    return systemctl({"start", "--no-block", unit()});
 }
 
 base::Status MasterHost::restart_with(const std::string& config) const {
-    TRY_VOID(has_systemd() ? run_in_shell("systemctl stop " + unit()) : stop());
+    TRY_VOID(has_systemd() ? systemctl({"stop", unit()}) : stop());
     TRY_VOID(base::write_file_atomic(config_file(), config, 0600));
-    if (has_systemd()) return run_in_shell("systemctl start --no-block " + unit());
+    if (has_systemd()) return systemctl({"start", "--no-block", unit()});
     return daemon().start({server_program(), "server", "--config", config_file()});
 }
 
 base::Status MasterHost::set_vip_service(bool is_wanted) const {
-    const std::string coxctl = fs::path(server_program()).replace_filename("coxctl");
+    const std::string coxctl = coxctl_program();
     if (is_wanted) TRY_VOID(base::make_directories(vip_directory(), 0700));
     if (has_systemd()) {
         const std::string name = unit() + "-vip.service", file = kUnits + name;
         if (is_wanted) {
             TRY_VOID(base::write_file_atomic(
                 file, vip_unit(coxctl, options_.directory, vip_directory())));
-            return run_in_shell("systemctl enable --quiet --now " + name);
+            return systemctl({"enable", "--quiet", "--now", name});
         }
         if (::access(file.c_str(), F_OK) != 0) return {};
-        TRY_VOID(run_in_shell("systemctl disable --quiet --now " + name));
+        TRY_VOID(systemctl({"disable", "--quiet", "--now", name}));
         return ::unlink(file.c_str()) == 0 ? base::Status() : base::errno_error(errno, file);
     }
     const Daemon service("coxctl vip", vip_directory());
@@ -211,26 +214,21 @@ base::Status MasterHost::start_server() const {
     if (!has_systemd())
         return daemon().start({server_program(), "server", "--config", config_file()});
     // Readiness may depend on what the caller does next, such as announcing a new address.
-    return run_in_shell("systemctl enable --quiet --now --no-block " + unit());
+    return systemctl({"enable", "--quiet", "--now", "--no-block", unit()});
 }
 
 base::Status MasterHost::stop() const {
-    if (has_systemd()) return run_in_shell("systemctl disable --quiet --now " + unit());
-    TRY(const bool ran, daemon().stop(SIGTERM));
-    (void)ran;
+    if (has_systemd()) return systemctl({"disable", "--quiet", "--now", unit()});
+    TRY_VOID(daemon().stop(SIGTERM));
     return {};
 }
 
 base::Result<std::string> MasterHost::recent_log() const {
     base::Program::Options reader{{"tail", "-n", "5000", daemon().log()}};
     if (has_systemd()) reader.command = {"journalctl", "-n", "5000", "--unit", unit()};
-    TRY(const auto program, base::Program::start(std::move(reader)));
-    std::string text;
-    char buffer[4096];
-    for (ssize_t size = 0; (size = ::read(program->output(), buffer, sizeof buffer)) > 0;)
-        text.append(buffer, std::size_t(size));
-    TRY_VOID(program->wait());
-    return text;
+    TRY(auto run, base::run_program(reader));
+    if (run.exit.is_success()) return std::move(run.output);
+    return base::unavailable(reader.command.front() + " " + run.exit.text());
 }
 
 std::string MasterHost::last_words() const {

@@ -118,7 +118,7 @@ base::Status create_local_class(const ApiEndpoint& api) {
     TRY(const json::value local,
         api::parse_yaml(fmt::format(kLocalClass, array_at(others, "/items").empty())));
     const auto made = api.call("POST", path, local);
-    return made || made.error().code == base::Code::kAborted ? base::Status() : made.error();
+    return made || made.error().code == base::Code::kAlreadyExists ? base::Status() : made.error();
 }
 
 base::Result<ClusterProfile> current_profile(const MasterHost& host, base::Millis timeout) {

@@ -13,6 +13,7 @@
 #include "hosts/node/host_store.h"
 #include "hosts/settings/settings.h"
 #include "hosts/system/progress.h"
+#include "hosts/system/table.h"
 #include "kvstore/admin/key_calls.h"
 
 namespace tools {
@@ -38,7 +39,7 @@ std::string utc_text(hosts::Clock::time_point time) {
 base::Result<std::vector<TokenRow>> list_tokens(const MasterHost& host) {
     TRY_VOID(host.check_not_standby());
     TRY(const Target target, host_target(host));
-    StoreSession store(target, target.timeout);
+    StoreSession store(target);
     std::vector<TokenRow> out;
     TRY(const auto records, read_prefix(store, std::string(hosts::kTokenPrefix)));
     for (const auto& [id, kv] : records) {
@@ -68,8 +69,7 @@ base::Status remove_token(const MasterHost& host, const TokenRow& token) {
         TRY(const Target store, host_target(host));
         etcdserverpb::DeleteRangeRequest request;
         request.set_key(std::string(hosts::kTokenPrefix) + token.id);
-        TRY_VOID(call_at<etcdserverpb::DeleteRangeResponse>(store, "/etcdserverpb.KV/DeleteRange",
-                                                            request));
+        TRY_VOID(store.call(request));
     }
     say("deleted the token {}", token.id);
     return {};
@@ -101,19 +101,18 @@ base::Status print_user_kubeconfig(const std::string& server, std::string_view s
 
 base::Status print_tokens(const MasterHost& host, bool as_json) {
     TRY(const auto tokens, list_tokens(host));
-    constexpr const char* kRow = "{:<8} {:<14} {:<21} {}\n";
-    if (!as_json) fmt::print(kRow, "ID", "FOR", "EXPIRES", "USES LEFT");
+    Table table({"ID", "FOR", "EXPIRES", "USES LEFT"});
     json::array items;
     for (const TokenRow& token : tokens) {
         const char* role = token.is_for_workers ? "worker" : "control-plane";
         json::object item{{"id", token.id}, {"for", role}, {"expires", token.expires}};
         if (!token.is_for_workers) item["usesLeft"] = token.uses_left;
         items.push_back(std::move(item));
-        if (!as_json)
-            fmt::print(kRow, token.id, role, token.expires,
-                       token.is_for_workers ? "unlimited" : std::to_string(token.uses_left));
+        table.add(token.id, role, token.expires,
+                  token.is_for_workers ? "unlimited" : std::to_string(token.uses_left));
     }
-    if (as_json) fmt::print("{}\n", json::serialize(json::object{{"tokens", items}}));
+    fmt::print("{}",
+               as_json ? json::serialize(json::object{{"tokens", items}}) + "\n" : table.text());
     return {};
 }
 

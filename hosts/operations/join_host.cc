@@ -3,8 +3,6 @@
 #include <fmt/format.h>
 #include <unistd.h>
 
-#include <cmath>
-#include <ctime>
 #include <thread>
 
 #include "base/file.h"
@@ -19,7 +17,6 @@
 #include "hosts/operations/standby.h"
 #include "hosts/balancer/vip.h"
 #include "kvstore/errors.h"
-#include "kvstore/proto/rpc.pb.h"
 
 namespace tools {
 
@@ -65,15 +62,9 @@ base::Result<hosts::JoinAnswer> ask(const MasterHost& host, const std::string& a
                          hosts::encode(request));
     };
     // Just after a CA rotation, the listener presents its previous certificate until it reloads.
-    const auto deadline = std::chrono::steady_clock::now() + std::chrono::seconds(5);
-    auto sent = send();
-    while (!sent && !net::maybe_processed(sent.error()) &&
-           std::chrono::steady_clock::now() < deadline) {
-        std::this_thread::sleep_for(base::Millis(250));
-        sent = send();
-    }
-    if (!sent) return sent.error();
-    const net::Response& answer = *sent;
+    TRY(const net::Response answer,
+        retry_for(base::Millis(5000), send,
+                  [](const base::Error& error) { return !net::maybe_processed(error); }));
     if (answer.status != 200)
         return base::Error(base::Code::kPermissionDenied, std::string(answer.text()));
     return hosts::decode_join_answer(answer.text());
@@ -115,16 +106,9 @@ base::Status write_files(MasterHost& host, const hosts::JoinAnswer& answer,
     return host.write(keyring, answer.cluster_key, how);
 }
 
-const pb::Member* find_member(const pb::MemberListResponse& list, const std::string& name) {
-    for (const auto& m : list.members())
-        if (m.name() == name) return &m;
-    return nullptr;
-}
-
-bool is_running(const MasterHost& host, const pb::Member& member) {
-    if (member.clienturls().empty()) return false;
-    const auto target = host_target(host, {member.clienturls(0)});
-    return target && http_call(member.clienturls(0) + "/livez", target->tls, base::Millis(2000));
+bool is_running(const MasterHost& host, const ClusterNode& member) {
+    return !member.client_url.empty() &&
+           http_call(member.client_url + "/livez", host.tls().client(), base::Millis(2000));
 }
 
 // Others may join at the same time: one member that is not ready yet is enough at a time.
@@ -137,9 +121,9 @@ bool may_be_added_later(const base::Error& error) {
 // member's id.
 base::Result<std::uint64_t> add_member(const MasterHost& host, const JoinOptions& options,
                                        const Target& store) {
-    TRY(const auto list, members_of(store));
+    TRY(const auto list, current_members(store));
     if (!options.replaces.empty()) {
-        const auto* old = find_member(list, options.replaces);
+        const auto* old = list.find(&ClusterNode::name, options.replaces);
         if (old == nullptr)
             return base::invalid_argument("--replace " + options.replaces +
                                           ": the cluster has no such member");
@@ -149,11 +133,10 @@ base::Result<std::uint64_t> add_member(const MasterHost& host, const JoinOptions
                 fmt::format("--replace {0}: that member is running. Run coxctl leave on {0} and "
                             "join without --replace, or add --force",
                             options.replaces));
-        TRY_VOID(remove_member(store, old->id()));
+        TRY_VOID(remove_member(store, old->id));
         say("removed {} from the cluster", options.replaces);
-    } else if (const auto* other = find_member(list, host.name())) {
-        if (other->peerurls_size() == 1 && other->peerurls(0) == host.peer_url())
-            return other->id();
+    } else if (const auto* other = list.find(&ClusterNode::name, host.name())) {
+        if (other->peer_url == host.peer_url()) return other->id;
         return base::Error(base::Code::kFailedPrecondition,
                            fmt::format("the cluster already has a member named {0}; choose another "
                                        "--name, or replace that member with --replace {0}",
@@ -164,14 +147,12 @@ base::Result<std::uint64_t> add_member(const MasterHost& host, const JoinOptions
     request.set_islearner(options.standby);
     const auto until = std::chrono::steady_clock::now() + kReadyTimeout;
     for (;;) {
-        const auto added =
-            call_at<pb::MemberAddResponse>(store, "/etcdserverpb.Cluster/MemberAdd", request);
+        const auto added = store.call(request);
         if (added) return added->member().id();
         // A call that was answered too late may have been carried out.
         if (kvstore::errors::is(added.error(), kvstore::errors::peer_url_exists())) {
-            TRY(const auto now, members_of(store));
-            for (const auto& m : now.members())
-                if (m.peerurls_size() > 0 && m.peerurls(0) == host.peer_url()) return m.id();
+            TRY(const auto now, current_members(store));
+            if (const auto* own = now.find(&ClusterNode::peer_url, host.peer_url())) return own->id;
         }
         const bool is_full =
             kvstore::errors::is(added.error(), kvstore::errors::too_many_learners());
@@ -206,10 +187,9 @@ base::Status wait_until_known(const MasterHost& host, const Target& store, std::
     const bool standby = host.is_standby();
     const auto until = std::chrono::steady_clock::now() + kReadyTimeout;
     for (;;) {
-        const auto list = members_of(store);
-        if (list)
-            for (const auto& m : list->members())
-                if (m.id() == id && (standby || !m.islearner()) && !m.name().empty()) return {};
+        const auto list = current_members(store);
+        const ClusterNode* own = list ? list->find(&ClusterNode::id, id) : nullptr;
+        if (own != nullptr && (standby || !own->is_learner) && own->name == host.name()) return {};
         // It returns the end of the log.
         if (!has_systemd() && !host.runs()) return host.wait_ready(base::Millis(0));
         if (std::chrono::steady_clock::now() > until)

@@ -225,7 +225,7 @@ class InPlaceRestore {
 
     // What the restore carries over from the running cluster.
     base::Result<json::object> lasting_state(const Target& store) const {
-        StoreSession session(store, store.timeout);
+        StoreSession session(store);
         TRY(const KeyValues own, read_prefix(session, "/coxswain/"));
         json::object keep;
         for (const auto& [name, kv] : own)
@@ -254,8 +254,7 @@ class InPlaceRestore {
                        const std::string& saved) const {
         TRY(const Target store, host_target(host_));
         TRY(const json::object lasting, lasting_state(store));
-        TRY(const auto status, call_at<pb::StatusResponse>(
-                                   store, "/etcdserverpb.Maintenance/Status", pb::StatusRequest()));
+        TRY(const auto status, store.call(pb::StatusRequest()));
         // More than the cluster writes until the commit, so no resourceVersion is used twice.
         constexpr std::int64_t kMargin = 100'000'000;
         json::object request = lasting;

@@ -95,10 +95,9 @@ class Rollout final : public RollingChange {
     // the new quota, on a trial that the rollout then takes over.
     base::Status make_room() {
         TRY(const Target store, host_target(host_));
-        constexpr const char* kAlarmCall = "/etcdserverpb.Maintenance/Alarm";
         pb::AlarmRequest request;
         request.set_alarm(pb::NOSPACE);
-        const auto raised = call_at<pb::AlarmResponse>(store, kAlarmCall, request);
+        const auto raised = store.call(request);
         if (!raised || raised->alarms().empty()) return {};  // run() reports a lost quorum
         TRY_VOID(run(command(), {.force = options_.force, .dry_run = true}));
         if (agree_on(plan_.from, plan_.record.to, kQuotaKey))
@@ -119,9 +118,7 @@ class Rollout final : public RollingChange {
         request.set_action(pb::AlarmRequest::DEACTIVATE);
         for (const auto& alarm : raised->alarms()) {
             request.set_memberid(alarm.memberid());
-            TRY_VOID(retry_for(kMaxCheckTime, [&] {
-                return call_at<pb::AlarmResponse>(store, kAlarmCall, request);
-            }));
+            TRY_VOID(retry_for(kMaxCheckTime, [&] { return store.call(request); }));
         }
         return host_.wait_ready(options_.timeout);
     }

@@ -140,13 +140,14 @@ base::Result<std::vector<std::string>> store_urls(const MasterHost& host) {
     TRY(const Target store, host_target(host));
     std::vector<std::string> out;
     const auto listed = retry_for(base::Millis(10'000), [&]() -> base::Status {
-        TRY(const auto list, members_of(store));
+        TRY(const auto list, current_members(store));
         out.clear();
-        for (const auto& member : list.members()) {
-            if (member.islearner() || member.name().empty()) continue;
-            if (member.clienturls().empty())
-                return base::unavailable("member " + member.name() + " has never started");
-            out.push_back(member.clienturls(0));
+        for (const ClusterNode& member : list.nodes) {
+            // One that was added, and has no name yet.
+            if (member.is_learner || member.name == fmt::format("{:x}", member.id)) continue;
+            if (member.client_url.empty())
+                return base::unavailable("member " + member.name + " has never started");
+            out.push_back(member.client_url);
         }
         return {};
     });

@@ -15,24 +15,17 @@ namespace {
 
 constexpr base::Millis kPause{100};
 
-base::Result<pb::ResponseHeader> header_at(const Target& store) {
-    TRY(const auto status, call_at<pb::StatusResponse>(store, "/etcdserverpb.Maintenance/Status",
-                                                       pb::StatusRequest()));
-    return status.header();
-}
-
 base::Result<std::int64_t> revision_at(const Target& store) {
-    TRY(const auto header, header_at(store));
-    return header.revision();
+    TRY(const auto status, store.call(pb::StatusRequest()));
+    return status.header().revision();
 }
 
 // Of the masters that answer, the newest.
-std::optional<std::int64_t> revision_of_cluster(const pb::MemberListResponse& list,
-                                                const MasterHost& host) {
+std::optional<std::int64_t> revision_of_cluster(const Membership& list, const MasterHost& host) {
     std::optional<std::int64_t> out;
-    for (const auto& m : list.members()) {
-        if (m.name() == host.name() || m.clienturls_size() == 0) continue;
-        const auto other = host_target(host, {m.clienturls(0)});
+    for (const ClusterNode& node : list.nodes) {
+        if (node.name == host.name() || node.client_url.empty()) continue;
+        const auto other = host_target(host, {node.client_url});
         const auto revision = other ? revision_at(*other) : other.error();
         if (revision) out = std::max(out.value_or(0), *revision);
     }
@@ -44,11 +37,11 @@ std::optional<std::int64_t> revision_of_cluster(const pb::MemberListResponse& li
 base::Result<Lag> measure_lag(const MasterHost& host, base::Millis patience) {
     TRY(const Target own, host_target(host, {host.client_url()}));
     Lag out;
-    TRY(const auto header, header_at(own));
-    out.revision = header.revision();
+    TRY(const auto status, own.call(pb::StatusRequest()));
+    out.revision = status.header().revision();
     TRY(const Target masters, host_target(host));
-    const auto list = members_of(masters);
-    out.is_orphaned = list && list->header().cluster_id() != header.cluster_id();
+    const auto list = current_members(masters);
+    out.is_orphaned = list && list->cluster_id != status.header().cluster_id();
     if (!list || out.is_orphaned) return out;
     const auto cluster = revision_of_cluster(*list, host);
     if (!cluster) return out;

@@ -13,12 +13,12 @@
 #include "base/log.h"
 #include "base/memory.h"
 #include "base/metrics.h"
+#include "base/program.h"
 #include "base/random.h"
 #include "client/events.h"
 #include "hosts/coordination/key_changes.h"
 #include "hosts/coordination/presence.h"
 #include "hosts/supervisor/quarantine.h"
-#include "hosts/system/child_process.h"
 
 namespace tools {
 namespace {
@@ -39,7 +39,7 @@ struct Supervised {
     ElectedRole role;
     std::shared_ptr<api::Client> client;
     std::unique_ptr<RoleChannel> channel = nullptr;
-    std::unique_ptr<ChildProcess> process = nullptr;  // null between runs
+    std::unique_ptr<base::Program> process = nullptr;  // null between runs
     std::vector<std::string> quarantined;
     std::unique_ptr<api::EventRecorder> events = nullptr;
 };
@@ -83,8 +83,14 @@ struct RoleSupervisor::Impl {
         TRY(s->channel, RoleChannel::create(options.role_access(s->role), s->quarantined, uuid));
         std::vector<std::string> words = options.argv;
         words[1] = std::string("__") + s->role.name;
-        TRY(s->process,
-            ChildProcess::spawn(std::move(words), s->channel->fd(), RoleChannel::kInheritedFd));
+        static_assert(RoleChannel::kInheritedFd == base::Program::kPassedFd);
+        // This very program, even if its file has been replaced since.
+        TRY(s->process, base::Program::start({.command = std::move(words),
+                                              .input = "",
+                                              .output = STDOUT_FILENO,
+                                              .group = base::Program::Group::kOwn,
+                                              .passed_fd = s->channel->fd(),
+                                              .executable = "/proc/self/exe"}));
         LOG_INFO("supervisor", "started the {} process (pid {})", s->role.name, s->process->pid());
         return {};
     }
@@ -165,7 +171,7 @@ struct RoleSupervisor::Impl {
                 s->process->send(SIGTERM);
         }
         std::string failure = hung ? fmt::format("hung for {} s and was killed", hang_timeout / 1s)
-                                   : *s->process->poll();
+                                   : s->process->poll()->text();
         if (const auto activity = s->channel->activity().text(); !activity.empty())
             failure += fmt::format(" during \"{}\"", activity);
         if (s->role.name == std::string_view(kSchedulerRole.name)) base::metrics().set_appendix("");

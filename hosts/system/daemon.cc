@@ -1,17 +1,19 @@
 #include "hosts/system/daemon.h"
 
+#include <absl/cleanup/cleanup.h>
 #include <fcntl.h>
-#include <sys/prctl.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
 #include <chrono>
 #include <csignal>
 #include <filesystem>
+#include <sstream>
 #include <thread>
 
 #include "base/file.h"
 #include "base/loop.h"
+#include "hosts/system/progress.h"
 
 namespace tools {
 
@@ -29,68 +31,59 @@ std::vector<std::filesystem::path> threads_of(int pid) {
     return out;
 }
 
-// A process that has ended but was not waited for is no running one.
-bool alive(int pid) {
-    if (pid <= 0 || ::kill(pid, 0) != 0) return false;
+// When the process started, in clock ticks since boot. Empty if it has ended, even if nobody has
+// waited for it.
+std::string start_time_of(int pid) {
     // The process may end at any step, also between open and read.
     const std::string text = base::read_file("/proc/" + std::to_string(pid) + "/stat").value_or("");
-    const auto close = text.rfind(')');
-    if (close == std::string::npos || close + 2 >= text.size()) return false;
-    if (text[close + 2] != 'Z') return true;
+    std::istringstream after_name(text.substr(text.rfind(')') + 1));
+    const std::vector<std::string> fields(std::istream_iterator<std::string>(after_name), {});
+    constexpr std::size_t kState = 0, kStartTime = 19;  // proc_pid_stat(5)
+    if (fields.size() <= kStartTime) return "";
     // That is the main thread's state. Locks and ports are held until the last thread has ended.
-    return threads_of(pid).size() > 1;
+    return fields[kState] == "Z" && threads_of(pid).size() <= 1 ? "" : fields[kStartTime];
+}
+
+// By copying, because another process recognizes a daemon by its log file.
+void rotate_log(const std::string& log) {
+    namespace fs = std::filesystem;
+    constexpr std::uintmax_t kMaxLogBytes = 10 << 20;
+    std::error_code ec;
+    if (fs::file_size(log, ec) <= kMaxLogBytes || ec) return;
+    fs::copy_file(log, log + ".1", fs::copy_options::overwrite_existing, ec);
+    fs::resize_file(log, 0, ec);
 }
 
 }  // namespace
 
 int Daemon::pid() const {
-    auto text = base::read_file(pid_file());
-    if (!text) return 0;
-    const int pid = std::atoi(text->c_str());
+    if (!known_start_.empty() && start_time_of(known_pid_) == known_start_) return known_pid_;
+    known_start_.clear();
+    known_pid_ = std::atoi(base::read_file(path("pid")).value_or("").c_str());
     // After a crash the number may be another process's by now: ours writes to our log.
     std::error_code ec;
-    for (const auto& thread : threads_of(pid))
-        if (std::filesystem::equivalent(thread / "fd/1", log(), ec)) return pid;
-    return 0;
+    for (const auto& thread : threads_of(known_pid_))
+        if (std::filesystem::equivalent(thread / "fd/1", log(), ec))
+            known_start_ = start_time_of(known_pid_);
+    return known_start_.empty() ? 0 : known_pid_;
 }
 
-base::Status Daemon::start(std::vector<std::string> command, int orphan_signal) const {
+base::Status Daemon::launch(base::Program::Options options) const {
     const int out = ::open(log().c_str(), O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0600);
     if (out < 0) return base::errno_error(errno, "open " + log());
-    std::vector<char*> argv;
-    for (auto& word : command)
-        argv.push_back(word.data());
-    argv.push_back(nullptr);
-    // Closed by a successful exec: from then on pid() knows it.
-    int trouble[2];
-    if (::pipe2(trouble, O_CLOEXEC) != 0) return base::errno_error(errno, "pipe");
-    const pid_t parent = ::getpid();
-    const pid_t pid = ::fork();
-    if (pid < 0) return base::errno_error(errno, "fork");
-    if (pid == 0) {
-        ::setsid();
-        if (orphan_signal != 0) {
-            std::signal(orphan_signal, SIG_DFL);
-            if (::prctl(PR_SET_PDEATHSIG, orphan_signal) != 0 || ::getppid() != parent) ::_exit(1);
-        }
-        const int null = ::open("/dev/null", O_RDONLY);
-        ::dup2(null, 0);
-        ::dup2(out, 1);
-        ::dup2(out, 2);
-        // Asio's sockets lack O_CLOEXEC.
-        ::close_range(STDERR_FILENO + 1, ~0U, CLOSE_RANGE_CLOEXEC);
-        ::execvp(argv[0], argv.data());
-        const int why = errno;
-        (void)!::write(trouble[1], &why, sizeof why);
-        ::_exit(127);
-    }
-    ::close(out);
-    ::close(trouble[1]);
-    int why = 0;
-    const bool failed = ::read(trouble[0], &why, sizeof why) > 0;
-    ::close(trouble[0]);
-    if (failed) return base::errno_error(why, "exec " + command[0]);
-    return base::write_file_atomic(pid_file(), std::to_string(pid) + "\n");
+    const absl::Cleanup close_log = [out] { ::close(out); };
+    options.output = out;
+    options.merges_errors = true;
+    options.group = base::Program::Group::kOwnSession;
+    TRY(const auto program, base::Program::start(std::move(options)));
+    program->release();
+    known_pid_ = program->pid();
+    known_start_ = start_time_of(known_pid_);
+    return base::write_file_atomic(path("pid"), std::to_string(known_pid_) + "\n");
+}
+
+void Daemon::send(int signal, bool to_group) const {
+    if (const int process = pid(); process != 0) ::kill(to_group ? -process : process, signal);
 }
 
 base::Result<bool> Daemon::stop(int signal) const {
@@ -98,17 +91,40 @@ base::Result<bool> Daemon::stop(int signal) const {
     if (process == 0) return false;
     const auto began = std::chrono::steady_clock::now();
     ::kill(process, signal);
-    while (alive(process)) {
-        // Our own child stays a zombie until it is waited for.
-        ::waitpid(process, nullptr, WNOHANG);
+    while (start_time_of(process) == known_start_) {
         const auto waited = std::chrono::steady_clock::now() - began;
         if (waited > kStopPatience) ::kill(process, SIGKILL);
         if (waited > 2 * kStopPatience)
             return base::unavailable(name_ + " did not stop (pid " + std::to_string(process) + ")");
         std::this_thread::sleep_for(base::Millis(10));
     }
-    ::unlink(pid_file().c_str());  // pid() ignores a stale one
+    // Our own child stays a zombie until it is waited for.
+    ::waitpid(process, nullptr, WNOHANG);
+    ::unlink(path("pid").c_str());  // pid() ignores a stale one
     return true;
+}
+
+std::string Daemon::log_tail() const {
+    constexpr std::size_t kShownBytes = 1000;
+    std::string text = base::read_file(log()).value_or("");
+    if (text.size() > kShownBytes) text.erase(0, text.rfind('\n', text.size() - kShownBytes) + 1);
+    if (text.ends_with('\n')) text.pop_back();
+    return text;
+}
+
+base::Status SupervisedDaemon::keep_running(base::Program::Options options) {
+    rotate_log(log());
+    const auto now = std::chrono::steady_clock::now();
+    if (pid() != 0) {
+        if (now > started_ + std::chrono::seconds(15)) exits_ = 0;
+        return {};
+    }
+    if (std::exchange(was_started_, false)) ++exits_;
+    if (now < started_ + std::chrono::seconds(std::min(exits_, 10))) return {};
+    say("starting {}", name());
+    started_ = now;
+    was_started_ = true;
+    return launch(std::move(options));
 }
 
 }  // namespace tools

@@ -1,6 +1,5 @@
 # Processes, systemd, sockets and files of this host.
 sources += files(
-  'child_process.cc',
   'daemon.cc',
   'http_call.cc',
   'network_probes.cc',

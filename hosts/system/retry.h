@@ -8,14 +8,16 @@
 
 namespace tools {
 
-// Calls `attempt`, which returns a Result, until it succeeds or `patience` is over. Returns the
-// last result.
-template <class Attempt>
-auto retry_for(base::Millis patience, const Attempt& attempt) {
+// Calls `attempt`, which returns a Result, until it succeeds or `patience` is over, or
+// `is_transient` is false for its error. Returns the last result.
+template <class Attempt, class Predicate = std::nullptr_t>
+auto retry_for(base::Millis patience, const Attempt& attempt, const Predicate& is_transient = {}) {
     const auto deadline = std::chrono::steady_clock::now() + patience;
     for (;;) {
         auto result = attempt();
         if (result || std::chrono::steady_clock::now() > deadline) return result;
+        if constexpr (!std::is_null_pointer_v<Predicate>)
+            if (!is_transient(result.error())) return result;
         std::this_thread::sleep_for(base::Millis(100));
     }
 }

@@ -2,9 +2,13 @@
 // For command lines that coxctl prints or runs.
 
 #include <fmt/format.h>
+#include <unistd.h>
 
+#include <map>
 #include <string>
 #include <string_view>
+
+#include "base/program.h"
 
 namespace tools {
 
@@ -22,6 +26,17 @@ inline std::string shell_word(std::string_view text) {
             out += c == '\'' ? "'\\''" : std::string(1, static_cast<char>(c));
     }
     return out + "'";
+}
+
+// Runs a command line that the user has given, with this process's standard streams. Returns
+// whether it has succeeded.
+inline bool run_user_command(const std::string& line,
+                             std::map<std::string, std::string> environment = {}) {
+    const auto run = base::run_program({.command = {"/bin/sh", "-c", line},
+                                        .environment = std::move(environment),
+                                        .input = "",
+                                        .output = STDOUT_FILENO});
+    return run && run->exit.is_success();
 }
 
 }  // namespace tools

@@ -156,16 +156,11 @@ void judge_network(const ClusterProfile& cluster, const HostObstacles& found, Ho
 
 base::Result<std::string> run_tool(std::vector<std::string> command, int seconds) {
     const std::string name = fs::path(command.front()).filename();
-    command.insert(command.begin(),
-                   {"sh", "-c", R"(exec timeout -s KILL "$0" "$@" 2>&1)", std::to_string(seconds)});
-    TRY(const auto program, base::Program::start({std::move(command)}));
-    std::string text;
-    char buffer[4096];
-    for (ssize_t size = 0; (size = ::read(program->output(), buffer, sizeof buffer)) > 0;)
-        text.append(buffer, std::size_t(size));
-    boost::trim(text);
-    if (program->wait()) return text;
-    return base::unavailable(fmt::format("{} failed: {:?}", name, text.substr(0, 300)));
+    TRY(auto run, base::run_program({.command = std::move(command), .merges_errors = true},
+                                    std::chrono::seconds(seconds)));
+    boost::trim(run.output);
+    if (run.exit.is_success()) return std::move(run.output);
+    return base::unavailable(fmt::format("{} failed: {:?}", name, run.output.substr(0, 300)));
 }
 
 std::vector<fs::path> entries_of(const fs::path& directory) {

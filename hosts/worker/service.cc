@@ -59,6 +59,8 @@ class WorkerService {
         return problems().empty() ? 1000ms : 200ms;
     }
 
+    base::Status stop_programs() { return supervisor_.stop_all(); }
+
   private:
     struct Step {
         base::SteadyTime due;
@@ -134,8 +136,8 @@ class WorkerService {
         if (cluster->is_built_in()) return {};
         for (const char* name : {"coredns", "dns", "cni", "peers", "flanneld", "overlay"})
             steps_.erase(name);
-        TRY_VOID(Supervisor::stop("coredns"));
-        return Supervisor::stop("flanneld");
+        TRY_VOID(supervisor_.stop("coredns"));
+        return supervisor_.stop("flanneld");
     }
 
     void run_kubelet() {
@@ -156,7 +158,7 @@ class WorkerService {
         base::Status found = probe_service_rules(view_.host);
         if (std::exchange(has_service_rules_, found.has_value()) && !found) {
             make_all_due();
-            TRY_VOID(Supervisor::stop("kube-proxy"));
+            TRY_VOID(supervisor_.stop("kube-proxy"));
         }
         return found;
     }
@@ -266,7 +268,7 @@ base::Result<bool> serve_until_stopped(const std::string& program) {
         ::usleep(useconds_t(std::chrono::microseconds(service.update()).count()));
     }
     ::unlink(kWorkerStatus);
-    TRY_VOID(Supervisor::stop_all());
+    TRY_VOID(service.stop_programs());
     return false;
 }
 
@@ -312,7 +314,7 @@ base::Status serve_worker() {
     for (const int signal : {SIGTERM, SIGINT})
         (void)std::signal(signal, [](int) { g_worker_stops = 1; });
     ::umask(022);  // containers inherit it
-    const std::string program = std::filesystem::path(server_program()).replace_filename("coxctl");
+    const std::string program = coxctl_program();
     TRY(const bool is_upgraded, serve_until_stopped(program));
     if (!is_upgraded) return {};
     ::execl(program.c_str(), program.c_str(), "worker", nullptr);

@@ -2,6 +2,7 @@
 // Supervisor: keeps node programs running as their plans say. They are daemons, so a new service
 // process adopts them. Blocking; main thread.
 
+#include "hosts/system/daemon.h"
 #include "hosts/worker/programs.h"
 
 namespace tools {
@@ -11,16 +12,13 @@ class Supervisor {
     // Starts the program, or restarts it if its plan, its inputs or its executable have changed.
     // One that keeps exiting waits longer each time, and is an error until it has run for a while.
     base::Status keep_running(const ProgramPlan& plan, const HostFacts& host);
-    static base::Status stop(const std::string& name);
-    static base::Status stop_all();
+    base::Status stop(const std::string& name);
+    base::Status stop_all();
 
   private:
-    struct History {
-        base::SteadyTime started;
-        int exits = 0;  // recent ones
-        bool runs = false;
-    };
-    std::map<std::string, History> history_;
+    SupervisedDaemon& daemon(const std::string& name);
+
+    std::map<std::string, SupervisedDaemon> daemons_;
 };
 
 // Changes whenever the file does, or a file in the directory.

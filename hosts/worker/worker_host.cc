@@ -100,7 +100,7 @@ base::Status stop_pods(const WorkerView& view) {
         TRY_VOID(probe_runtime(socket));
         return remove_pods(socket);
     });
-    TRY_VOID(Supervisor::stop("containerd"));
+    TRY_VOID(Supervisor().stop("containerd"));
     return done;
 }
 
@@ -235,7 +235,7 @@ base::Status start_worker() {
     TRY(const WorkerConfig config, read_worker_config());
     TRY_VOID(read_saved_profile());
     say("starting the worker {}", config.name);
-    const std::string coxctl = fs::path(server_program()).replace_filename("coxctl");
+    const std::string coxctl = coxctl_program();
     ::unlink(kWorkerStatus);
     if (has_systemd()) {
         TRY_VOID(base::write_file_atomic(kWorkerUnitFile, worker_unit(coxctl)));
@@ -255,7 +255,7 @@ base::Status stop_worker() {
     if (has_systemd() && ::access(kWorkerUnitFile, F_OK) == 0)
         TRY_VOID(run_tool({"systemctl", "disable", "--now", kWorkerUnit}, 120));
     TRY_VOID(worker_daemon().stop(SIGTERM));
-    return Supervisor::stop_all();  // those of a killed service
+    return Supervisor().stop_all();  // those of a killed service
 }
 
 base::Status remove_worker(const WorkerRemoval& options) {

@@ -40,17 +40,16 @@ base::Result<Identity> ask_cluster(const IdentityOptions& config) {
         target.endpoints.push_back(std::move(endpoint));
     }
     target.tls = config.join_tls;
+    target.timeout = kAskTimeout;
     if (!config.join_user.empty()) {
         const auto colon = std::min(config.join_user.find(':'), config.join_user.size());
         target.user = config.join_user.substr(0, colon);
         target.password = config.join_user.substr(std::min(colon + 1, config.join_user.size()));
-        TRY_VOID(sign_in(&target, kAskTimeout));
+        TRY_VOID(target.sign_in());
     }
     pb::MemberListRequest request;
     request.set_linearizable(true);
-    target.timeout = kAskTimeout;
-    TRY(const auto response,
-        call_at<pb::MemberListResponse>(target, "/etcdserverpb.Cluster/MemberList", request));
+    TRY(const auto response, target.call(request));
     const std::string own = config.advertise_peer;
     Identity out;
     out.joined = true;

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <chrono>
+#include <cstring>
 #include <deque>
 #include <map>
 #include <optional>
@@ -71,7 +72,7 @@ class Pages {
         const auto until = std::chrono::steady_clock::now() + kPatience;
         for (;;) {
             request.set_limit(limit_);
-            auto page = session_.call<pb::RangeResponse>("/etcdserverpb.KV/Range", request);
+            auto page = session_.call(request);
             const bool late = revision_ == 0 || std::chrono::steady_clock::now() > until;
             if (page) return page;
             if (page.error().code == base::Code::kResourceExhausted && limit_ > 1)
@@ -107,8 +108,7 @@ class ApiSource final : public ImportSource {
     std::int64_t revision() const override { return pages_.revision(); }
 
     base::Result<std::vector<std::int64_t>> leases() override {
-        TRY(auto list, session_.call<pb::LeaseLeasesResponse>("/etcdserverpb.Lease/LeaseLeases",
-                                                              pb::LeaseLeasesRequest()));
+        TRY(auto list, session_.call(pb::LeaseLeasesRequest()));
         std::vector<std::int64_t> out;
         for (const auto& lease : list.leases())
             out.push_back(lease.id());
@@ -117,8 +117,7 @@ class ApiSource final : public ImportSource {
     base::Result<std::int64_t> lease_ttl(std::int64_t id) override {
         pb::LeaseTimeToLiveRequest request;
         request.set_id(id);
-        auto left = session_.call<pb::LeaseTimeToLiveResponse>(
-            "/etcdserverpb.Lease/LeaseTimeToLive", request);
+        auto left = session_.call(request);
         if (left) return left->ttl();
         if (left.error().code == base::Code::kNotFound) return std::int64_t{0};
         return left.error();
@@ -126,25 +125,21 @@ class ApiSource final : public ImportSource {
 
     base::Result<Accounts> accounts() override {
         Accounts out;
-        TRY(const auto roles, session_.call<pb::AuthRoleListResponse>("/etcdserverpb.Auth/RoleList",
-                                                                      pb::AuthRoleListRequest()));
+        TRY(const auto roles, session_.call(pb::AuthRoleListRequest()));
         for (const auto& name : roles.roles()) {
             pb::AuthRoleGetRequest request;
             request.set_role(name);
-            TRY(auto role,
-                session_.call<pb::AuthRoleGetResponse>("/etcdserverpb.Auth/RoleGet", request));
+            TRY(auto role, session_.call(request));
             out.roles.emplace_back().set_name(name);
             // What the role root may do anyway is told as well, with no key.
             for (auto& perm : *role.mutable_perm())
                 if (!perm.key().empty()) *out.roles.back().add_keypermission() = std::move(perm);
         }
-        TRY(const auto users, session_.call<pb::AuthUserListResponse>("/etcdserverpb.Auth/UserList",
-                                                                      pb::AuthUserListRequest()));
+        TRY(const auto users, session_.call(pb::AuthUserListRequest()));
         for (const auto& name : users.users()) {
             pb::AuthUserGetRequest request;
             request.set_name(name);
-            TRY(auto user,
-                session_.call<pb::AuthUserGetResponse>("/etcdserverpb.Auth/UserGet", request));
+            TRY(auto user, session_.call(request));
             out.users.emplace_back().set_name(name);
             *out.users.back().mutable_roles() = std::move(*user.mutable_roles());
         }
@@ -222,7 +217,7 @@ class Import {
         pb::RangeRequest request;
         request.set_key(prefix);
         request.set_range_end(kvstore::schema::prefix_end(prefix));
-        TRY(auto response, target_.call<pb::RangeResponse>("/etcdserverpb.KV/Range", request));
+        TRY(auto response, target_.call(request));
         std::int64_t out = 0;
         for (const auto& kv : response.kvs())
             out = std::max(out, kv.mod_revision());
@@ -256,7 +251,7 @@ class Import {
         request.set_key(options_.prefix.empty() ? std::string(1, '\0') : options_.prefix);
         request.set_range_end(kvstore::schema::prefix_end(options_.prefix));
         request.set_count_only(true);
-        TRY(auto response, target_.call<pb::RangeResponse>("/etcdserverpb.KV/Range", request));
+        TRY(auto response, target_.call(request));
         return response.count();
     }
 
@@ -266,7 +261,7 @@ class Import {
         pb::RangeRequest request;
         request.set_key(key);
         request.set_count_only(true);
-        TRY(auto response, target_.call<pb::RangeResponse>("/etcdserverpb.KV/Range", request));
+        TRY(auto response, target_.call(request));
         return response.count() > 0;
     }
 
@@ -303,12 +298,9 @@ class Import {
     base::Status send(pb::TxnRequest txn) {
         if (in_flight_.size() >= kInFlight) TRY_VOID(finish_oldest());
         Write write{std::move(txn), {}};
-        write.answer = begin(write.txn);
+        write.answer = target_.begin(write.txn);
         in_flight_.push_back(std::move(write));
         return {};
-    }
-    StoreSession::Answer begin(const pb::TxnRequest& txn) {
-        return target_.begin("/etcdserverpb.KV/Txn", txn.SerializeAsString());
     }
 
     // A put may be repeated: nobody else is to write these keys now.
@@ -317,8 +309,7 @@ class Import {
         in_flight_.pop_front();
         const auto until = std::chrono::steady_clock::now() + kPatience;
         for (;;) {
-            auto done =
-                target_.read<pb::TxnResponse>("/etcdserverpb.KV/Txn", std::move(write.answer));
+            auto done = target_.read<pb::TxnRequest>(std::move(write.answer));
             if (done) return {};
             if (kvstore::errors::is(done.error(), kvstore::errors::lease_not_found()))
                 TRY_VOID(lease_again(&write.txn));
@@ -328,7 +319,7 @@ class Import {
             if (std::chrono::steady_clock::now() > until)
                 return done.error().with_context("write to the target");
             std::this_thread::sleep_for(kPause);
-            write.answer = begin(write.txn);
+            write.answer = target_.begin(write.txn);
         }
     }
 
@@ -360,8 +351,7 @@ class Import {
         pb::LeaseGrantRequest request;
         request.set_id(id);
         request.set_ttl(ttl);
-        auto grant =
-            target_.call<pb::LeaseGrantResponse>("/etcdserverpb.Lease/LeaseGrant", request);
+        auto grant = target_.call(request);
         const bool there =
             !grant && kvstore::errors::is(grant.error(), kvstore::errors::lease_exists());
         if (!grant && !there) return grant.error().with_context("grant a lease in the target");
@@ -377,10 +367,8 @@ class Import {
     }
 
     base::Status check_accounts_there() {
-        TRY(const auto users, target_.call<pb::AuthUserListResponse>("/etcdserverpb.Auth/UserList",
-                                                                     pb::AuthUserListRequest()));
-        TRY(const auto roles, target_.call<pb::AuthRoleListResponse>("/etcdserverpb.Auth/RoleList",
-                                                                     pb::AuthRoleListRequest()));
+        TRY(const auto users, target_.call(pb::AuthUserListRequest()));
+        TRY(const auto roles, target_.call(pb::AuthRoleListRequest()));
         if (options_.force || users.users_size() + roles.roles_size() == 0) return {};
         return base::Error(base::Code::kFailedPrecondition,
                            fmt::format("the target already has {} users and {} roles; add --force "
@@ -392,15 +380,14 @@ class Import {
         for (const auto& role : accounts.roles) {
             pb::AuthRoleAddRequest add;
             add.set_name(role.name());
-            TRY_VOID(change<pb::AuthRoleAddResponse>("RoleAdd", add,
-                                                     kvstore::errors::role_already_exist()));
+            TRY_VOID(change(add, kvstore::errors::role_already_exist()));
             for (const auto& permission : role.keypermission()) {
                 // An old etcd has taken those for no keys.
                 if (KeyInterval::of(permission.key(), permission.range_end()).empty()) continue;
                 pb::AuthRoleGrantPermissionRequest grant;
                 grant.set_name(role.name());
                 *grant.mutable_perm() = permission;
-                TRY_VOID(change<pb::AuthRoleGrantPermissionResponse>("RoleGrantPermission", grant));
+                TRY_VOID(change(grant));
             }
             ++counts_.roles;
         }
@@ -419,13 +406,12 @@ class Import {
         else
             add.set_hashedpassword(locked ? kvstore::impossible_password() : user.password());
         // Who is there keeps the password that they have there.
-        TRY_VOID(
-            change<pb::AuthUserAddResponse>("UserAdd", add, kvstore::errors::user_already_exist()));
+        TRY_VOID(change(add, kvstore::errors::user_already_exist()));
         for (const auto& role : user.roles()) {
             pb::AuthUserGrantRoleRequest grant;
             grant.set_user(user.name());
             grant.set_role(role);
-            TRY_VOID(change<pb::AuthUserGrantRoleResponse>("UserGrantRole", grant));
+            TRY_VOID(change(grant));
         }
         ++counts_.users;
         counts_.locked += locked ? 1 : 0;
@@ -433,18 +419,19 @@ class Import {
     }
 
     // `there`: what the target answers when it has that already, which is as good. May be repeated.
-    template <class Response, class Request>
-    base::Status change(const std::string& method, const Request& request,
+    template <class Request>
+    base::Status change(const Request& request,
                         const std::optional<base::Error>& there = std::nullopt) {
         const auto until = std::chrono::steady_clock::now() + kPatience;
         for (;;) {
-            auto done = target_.call<Response>(("/etcdserverpb.Auth/" + method).c_str(), request);
+            auto done = target_.call(request);
             if (done || (there && kvstore::errors::is(done.error(), *there))) return {};
             const bool may_pass = done.error().code == base::Code::kUnavailable ||
                                   done.error().code == base::Code::kDeadlineExceeded;
             if (!may_pass || std::chrono::steady_clock::now() > until)
                 return done.error().with_context(
-                    fmt::format("{} on the target for {}", method, name_in(request)));
+                    fmt::format("{} on the target for {}",
+                                std::strrchr(Rpc<Request>::kPath, '/') + 1, name_in(request)));
             std::this_thread::sleep_for(kPause);
         }
     }

@@ -6,7 +6,6 @@
 
 #include "kvstore/admin/store_session.h"
 #include "kvstore/mvcc/schema.h"
-#include "kvstore/proto/rpc.pb.h"
 
 namespace tools {
 
@@ -17,8 +16,7 @@ inline base::Result<KeyValues> read_prefix(StoreSession& store, const std::strin
     etcdserverpb::RangeRequest request;
     request.set_key(prefix);
     request.set_range_end(kvstore::schema::prefix_end(prefix));
-    TRY(const auto found,
-        store.call<etcdserverpb::RangeResponse>("/etcdserverpb.KV/Range", request));
+    TRY(const auto found, store.call(request));
     KeyValues out;
     for (const auto& kv : found.kvs())
         out[kv.key().substr(prefix.size())] = kv;
@@ -27,7 +25,7 @@ inline base::Result<KeyValues> read_prefix(StoreSession& store, const std::strin
 
 // Returns whether the comparisons held.
 inline base::Result<bool> commit_txn(StoreSession& store, const etcdserverpb::TxnRequest& txn) {
-    TRY(const auto done, store.call<etcdserverpb::TxnResponse>("/etcdserverpb.KV/Txn", txn));
+    TRY(const auto done, store.call(txn));
     return done.succeeded();
 }
 
@@ -43,8 +41,7 @@ inline base::Result<etcdserverpb::LeaseTimeToLiveResponse> read_lease(StoreSessi
                                                                       std::int64_t id) {
     etcdserverpb::LeaseTimeToLiveRequest request;
     request.set_id(id);
-    return store.call<etcdserverpb::LeaseTimeToLiveResponse>("/etcdserverpb.Lease/LeaseTimeToLive",
-                                                             request);
+    return store.call(request);
 }
 
 }  // namespace tools

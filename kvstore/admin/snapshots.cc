@@ -26,16 +26,14 @@ namespace {
 base::Task<void> receive(base::Loop* loop, Target t, int fd, std::string path) {
     net::GrpcChannel channel(*loop, t.channel());
     CO_TRY(auto stream,
-           co_await channel.open("/etcdserverpb.Maintenance/Snapshot", t.timeout, t.metadata()));
+           co_await channel.open(Rpc<pb::SnapshotRequest>::kPath, t.timeout, t.metadata()));
     CO_TRY_VOID(stream->write(pb::SnapshotRequest().SerializeAsString()));
     stream->half_close();
     std::uint64_t received = 0;
     for (;;) {
         CO_TRY(auto message, co_await stream->read());
         if (!message) break;
-        pb::SnapshotResponse response;
-        if (!response.ParseFromString(*message))
-            co_return undecodable_response(t, "/etcdserverpb.Maintenance/Snapshot");
+        CO_TRY(const auto response, t.decode<pb::SnapshotRequest>(std::move(*message)));
         CO_TRY_VOID(base::write_all(fd, response.blob(), path));
         received += response.blob().size();
         if (::isatty(2) != 0)

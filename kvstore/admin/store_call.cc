@@ -4,26 +4,11 @@
 
 #include <thread>
 
-#include "base/blocking.h"
+#include "kvstore/admin/store_session.h"
 #include "kvstore/errors.h"
-#include "kvstore/proto/rpc.pb.h"
 #include "net/call_failure.h"
 
 namespace tools {
-
-namespace {
-
-base::Task<std::string> call_task(base::Loop* loop, Target target, std::string path,
-                                  std::string message, base::Millis timeout) {
-    net::GrpcChannel channel(*loop, target.channel());
-    for (std::size_t left = target.endpoints.size();; --left) {
-        auto answer = co_await channel.call(path, message, timeout, target.metadata());
-        if (answer || left <= 1 || !is_learners(answer.error())) co_return answer;
-        channel.rotate();
-    }
-}
-
-}  // namespace
 
 base::Result<Target> target_at(const std::vector<std::string>& endpoints,
                                const net::TlsFiles& tls) {
@@ -39,6 +24,12 @@ base::Result<Target> target_at(const std::vector<std::string>& endpoints,
 
 bool is_learners(const base::Error& refusal) {
     return kvstore::errors::is(refusal, kvstore::errors::not_supported_for_learner());
+}
+
+// A watch has the error inside its cancel_reason.
+bool is_stale_token(const base::Error& error) {
+    return error.message.ends_with(kvstore::errors::invalid_auth_token().message) ||
+           error.message.ends_with(kvstore::errors::auth_old_revision().message);
 }
 
 net::GrpcChannelOptions Target::channel() const {
@@ -62,43 +53,37 @@ etcdserverpb::AuthenticateRequest Target::credentials() const {
     return out;
 }
 
-base::Error undecodable_response(const Target& target, std::string_view rpc) {
-    std::string endpoints;
-    for (const auto& endpoint : target.endpoints)
-        endpoints += (endpoints.empty() ? "" : " or ") + endpoint.to_string();
+base::Error Target::undecodable(std::string_view rpc) const {
+    std::string all;
+    for (const auto& endpoint : endpoints)
+        all += (all.empty() ? "" : " or ") + endpoint.to_string();
     return base::internal_error("cannot decode the response to " + std::string(rpc) + " from " +
-                                endpoints + "; check that the endpoint serves the etcd v3 API");
+                                all + "; check that the endpoint serves the etcd v3 API");
 }
 
-base::Status sign_in(Target* target, base::Millis timeout) {
-    auto bytes = call_bytes(*target, kSignIn, target->credentials().SerializeAsString(), timeout);
-    if (!bytes && kvstore::errors::is(bytes.error(), kvstore::errors::auth_not_enabled()))
+base::Status Target::sign_in() {
+    const auto response = call(credentials());
+    if (response) token = response->token();
+    if (response || kvstore::errors::is(response.error(), kvstore::errors::auth_not_enabled()))
         return {};
-    if (!bytes) return bytes.error();
-    etcdserverpb::AuthenticateResponse response;
-    if (!response.ParseFromString(*bytes)) return undecodable_response(*target, kSignIn);
-    target->token = response.token();
-    return {};
+    return response.error();
 }
 
-base::Result<std::string> call_bytes(const Target& target, const char* path, std::string message,
-                                     base::Millis timeout) {
-    const auto call = [&](base::Loop& loop) {
-        return call_task(&loop, target, path, message, timeout);
-    };
+base::Result<std::string> Target::call_bytes(const char* path, const std::string& message) const {
+    const auto attempt = [&] { return StoreSession(*this).begin(path, message).get(); };
     // A member refuses a call when it is shutting down, or when the client certificate has expired
     // since the handshake. A new connection reads the renewed certificate.
     constexpr base::Millis kPause{200};
     const auto deadline = std::chrono::steady_clock::now() + timeout - kPause;
-    auto answer = base::run_blocking<std::string>(call);
+    auto answer = attempt();
     while (!answer && answer.error().code == base::Code::kUnavailable &&
            net::call_failure(answer.error()).not_processed &&
            std::chrono::steady_clock::now() < deadline) {
         std::this_thread::sleep_for(kPause);
-        answer = base::run_blocking<std::string>(call);
+        answer = attempt();
     }
     // A TLS server closes the connection of a plain-text client without a response.
-    if (!answer && !target.tls && net::call_failure(answer.error()).closed_by_server)
+    if (!answer && !tls && net::call_failure(answer.error()).closed_by_server)
         return base::Error(answer.error().code,
                            answer.error().message +
                                "; if the server uses TLS, pass --cacert, and also --cert and "

@@ -1,22 +1,17 @@
 #pragma once
-// Blocking calls to the etcd v3 API, for administrative tools and for a member that is joining.
-// Each call runs its own event loop on the calling thread. Errors are the server's, or Unavailable.
+// Target: where a datastore is and who calls it, for administrative tools and for a member that is
+// joining. Its calls block. Errors are the server's, or Unavailable.
 
 #include <optional>
 #include <string>
 #include <vector>
 
 #include "base/result.h"
+#include "kvstore/admin/rpc_table.h"
 #include "net/client.h"
 #include "net/tls_files.h"
 
-namespace etcdserverpb {
-class AuthenticateRequest;
-}
-
 namespace tools {
-
-inline constexpr const char* kSignIn = "/etcdserverpb.Auth/Authenticate";
 
 struct Target {
     std::vector<net::Endpoint> endpoints;
@@ -25,43 +20,56 @@ struct Target {
     std::string user;
     std::string password;
     std::string token;
-    base::Millis timeout{5000};  // of each call_at()
+    base::Millis timeout{5000};  // of each call
+
+    // One unary call, on a StoreSession of its own. Any thread.
+    template <class Request>
+    base::Result<ResponseTo<Request>> call(const Request& request) const {
+        return decode<Request>(call_bytes(Rpc<Request>::kPath, request.SerializeAsString()));
+    }
+    base::Result<std::string> call_bytes(const char* path, const std::string& message) const;
+    // Gets the user's token. A datastore without authentication returns none and needs none.
+    base::Status sign_in();
 
     net::GrpcChannelOptions channel() const;
     // What every call carries.
     net::Headers metadata() const;
-    // What kSignIn answers with a token.
     etcdserverpb::AuthenticateRequest credentials() const;
     Target only(net::Endpoint endpoint) const {
         Target one = *this;
         one.endpoints = {std::move(endpoint)};
         return one;
     }
+    Target within(base::Millis time) const {
+        Target out = *this;
+        out.timeout = time;
+        return out;
+    }
+
+    // The response to a `Request`, or the error of its call.
+    template <class Request>
+    base::Result<ResponseTo<Request>> decode(const base::Result<std::string>& bytes) const {
+        if (!bytes) return bytes.error();
+        ResponseTo<Request> response;
+        if (!response.ParseFromString(*bytes)) return undecodable(Rpc<Request>::kPath);
+        return response;
+    }
+    // The error for a response to `rpc` that is not a valid protobuf message. Names the endpoints.
+    base::Error undecodable(std::string_view rpc) const;
 };
 
 // Uses TLS if `tls` has a CA or an endpoint is an https URL. InvalidArgument for a bad endpoint.
 base::Result<Target> target_at(const std::vector<std::string>& endpoints, const net::TlsFiles& tls);
 
-// One unary call: a serialized message for another. The next endpoint is tried when one fails, or
-// is a learner's, which does not serve the call.
-base::Result<std::string> call_bytes(const Target& target, const char* path, std::string message,
-                                     base::Millis timeout);
-
 // Whether the member is a learner and does not serve such a call.
 bool is_learners(const base::Error& refusal);
-// Gets the token of the target's user. A store that checks no users gives none and needs none.
-base::Status sign_in(Target* target, base::Millis timeout);
+// Whether the user's token has expired, or predates a change of the users. Signing in cures both.
+bool is_stale_token(const base::Error& error);
 
-// The error for a response to `rpc` that is not a valid protobuf message. Names the endpoints.
-base::Error undecodable_response(const Target& target, std::string_view rpc);
-
+// The same as target.call(request).
 template <class Response, class Request>
-base::Result<Response> call_at(const Target& target, const char* path, const Request& request) {
-    TRY(const std::string bytes,
-        call_bytes(target, path, request.SerializeAsString(), target.timeout));
-    Response response;
-    if (!response.ParseFromString(bytes)) return undecodable_response(target, path);
-    return response;
+base::Result<Response> call_at(const Target& target, const char*, const Request& request) {
+    return target.call(request);
 }
 
 }  // namespace tools

@@ -1,8 +1,5 @@
 #include "kvstore/admin/store_session.h"
 
-#include "kvstore/errors.h"
-#include "kvstore/proto/rpc.pb.h"
-
 namespace tools {
 
 struct StoreSession::Call {
@@ -10,22 +7,13 @@ struct StoreSession::Call {
     std::string message;
     std::promise<base::Result<std::string>> answer;
     bool signed_in_again = false;
+    std::size_t learners = 0;  // that have rejected it
 };
 
-namespace {
-
-bool is_of_token(const base::Error& error) {
-    return kvstore::errors::is(error, kvstore::errors::invalid_auth_token()) ||
-           kvstore::errors::is(error, kvstore::errors::auth_old_revision());
-}
-
-}  // namespace
-
-StoreSession::StoreSession(const Target& target, base::Millis timeout)
-    : target_(target), timeout_(timeout), loop_("session") {
+StoreSession::StoreSession(Target target) : target_(std::move(target)), loop_("session") {
     loop_.start();
     loop_.run_and_wait(
-        [&] { channel_ = std::make_unique<net::GrpcChannel>(loop_, target.channel()); });
+        [&] { channel_ = std::make_unique<net::GrpcChannel>(loop_, target_.channel()); });
 }
 
 StoreSession::~StoreSession() {
@@ -42,25 +30,31 @@ StoreSession::Answer StoreSession::begin(const char* path, std::string message) 
 void StoreSession::send(std::shared_ptr<Call> call) {
     auto done = [this, call](base::Result<std::string> r) {
         // What is refused for its token was not done.
-        if (!r && is_of_token(r.error()) && !target_.user.empty() &&
+        if (!r && is_stale_token(r.error()) && !target_.user.empty() &&
             !std::exchange(call->signed_in_again, true))
             return sign_in_and_send(call);
+        if (!r && is_learners(r.error()) && ++call->learners < target_.endpoints.size())
+            return loop_.post([this, call] {
+                if (!channel_) return;  // the session has ended
+                channel_->rotate();
+                send(call);
+            });
         call->answer.set_value(std::move(r));
     };
-    channel_->call_async(call->path, call->message, timeout_, target_.metadata(), std::move(done));
+    channel_->call_async(call->path, call->message, target_.timeout, target_.metadata(),
+                         std::move(done));
 }
 
 void StoreSession::sign_in_and_send(std::shared_ptr<Call> call) {
+    using Request = etcdserverpb::AuthenticateRequest;
     auto done = [this, call](base::Result<std::string> r) {
-        etcdserverpb::AuthenticateResponse response;
-        if (!r) return call->answer.set_value(std::move(r));
-        if (!response.ParseFromString(*r))
-            return call->answer.set_value(undecodable_response(target_, kSignIn));
-        target_.token = response.token();
+        const auto response = target_.decode<Request>(r);
+        if (!response) return call->answer.set_value(response.error());
+        target_.token = response->token();
         send(call);
     };
-    channel_->call_async(kSignIn, target_.credentials().SerializeAsString(), timeout_, {},
-                         std::move(done));
+    channel_->call_async(Rpc<Request>::kPath, target_.credentials().SerializeAsString(),
+                         target_.timeout, {}, std::move(done));
 }
 
 }  // namespace tools

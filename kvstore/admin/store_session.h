@@ -1,8 +1,8 @@
 #pragma once
-// StoreSession: many calls of a store over one connection, from a thread that may wait; the
-// connection has a loop and a thread of its own. A token that has ended, or that a change of users
-// made one of the past, is replaced by signing in again. Used and destroyed on the thread that made
-// it.
+// StoreSession: the blocking client of a datastore. Its calls share one connection, which has a
+// loop and a thread of its own. The next endpoint is tried when one fails, or is a learner's that
+// does not serve the call. It signs in again when its token is stale. Used and destroyed on the
+// thread that made it.
 
 #include <future>
 #include <string>
@@ -14,8 +14,8 @@ namespace tools {
 
 class StoreSession {
   public:
-    // `timeout`: of each call.
-    StoreSession(const Target& target, base::Millis timeout);
+    explicit StoreSession(Target target);
+    StoreSession(const Target& target, base::Millis time) : StoreSession(target.within(time)) {}
     ~StoreSession();
     StoreSession(const StoreSession&) = delete;
     StoreSession& operator=(const StoreSession&) = delete;
@@ -23,17 +23,18 @@ class StoreSession {
     // A call under way: several may be.
     using Answer = std::future<base::Result<std::string>>;
     Answer begin(const char* path, std::string message);
-
-    template <class Response>
-    base::Result<Response> read(const char* path, Answer answer) const {
-        TRY(const std::string bytes, answer.get());
-        Response response;
-        if (!response.ParseFromString(bytes)) return undecodable_response(target_, path);
-        return response;
+    template <class Request>
+    Answer begin(const Request& request) {
+        return begin(Rpc<Request>::kPath, request.SerializeAsString());
     }
-    template <class Response, class Request>
-    base::Result<Response> call(const char* path, const Request& request) {
-        return read<Response>(path, begin(path, request.SerializeAsString()));
+    // Waits for the response to a `Request`.
+    template <class Request>
+    base::Result<ResponseTo<Request>> read(Answer answer) const {
+        return target_.decode<Request>(answer.get());
+    }
+    template <class Request>
+    base::Result<ResponseTo<Request>> call(const Request& request) {
+        return read<Request>(begin(request));
     }
 
   private:
@@ -44,7 +45,6 @@ class StoreSession {
     void sign_in_and_send(std::shared_ptr<Call> call);
 
     Target target_;
-    base::Millis timeout_;
     base::Loop loop_;
     std::unique_ptr<net::GrpcChannel> channel_;  // made, used and destroyed on the loop
 };

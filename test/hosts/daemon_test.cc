@@ -1,6 +1,8 @@
 #include "hosts/system/daemon.h"
 
+#include <fcntl.h>
 #include <gtest/gtest.h>
+#include <unistd.h>
 
 #include <csignal>
 #include <filesystem>
@@ -8,6 +10,8 @@
 
 #include "base/file.h"
 #include "base/random.h"
+#include "hosts/system/retry.h"
+#include "hosts/system/temporary_directory.h"
 
 namespace tools {
 namespace {
@@ -32,6 +36,69 @@ TEST(Daemon, StopWaitsForTheLastThread) {
     EXPECT_TRUE(daemon.stop(SIGTERM).value());
     EXPECT_EQ(base::read_file(daemon.log()).value(), "started ended");
     std::filesystem::remove_all(directory);
+}
+
+TEST(Daemon, KnowsItsProcessWithoutItsFiles) {
+    const auto directory = make_temporary_directory().value();
+    SupervisedDaemon own("test", *directory);
+    ASSERT_TRUE(own.keep_running({{"sleep", "60"}}));
+    const int pid = own.pid();
+    ASSERT_NE(pid, 0);
+    const Daemon successor("test", *directory);
+    EXPECT_EQ(successor.pid(), pid);
+    std::filesystem::remove(own.path("pid"));
+    std::filesystem::remove(own.log());
+    ASSERT_TRUE(own.keep_running({{"sleep", "60"}}));
+    EXPECT_EQ(own.pid(), pid);
+    EXPECT_TRUE(successor.stop(SIGTERM).value());
+    EXPECT_EQ(own.pid(), 0);
+}
+
+TEST(Daemon, IgnoresAPidFileThatNamesAnotherProcess) {
+    const auto directory = make_temporary_directory().value();
+    const Daemon daemon("test", *directory);
+    const auto other = base::Program::start({{"sleep", "60"}}).value();
+    ASSERT_TRUE(base::write_file_atomic(daemon.log(), ""));
+    ASSERT_TRUE(base::write_file_atomic(daemon.path("pid"), std::to_string(other->pid())));
+    EXPECT_FALSE(daemon.stop(SIGKILL).value());
+    EXPECT_FALSE(other->poll());
+}
+
+TEST(Daemon, ReportsAProgramThatKeepsExiting) {
+    const auto directory = make_temporary_directory().value();
+    SupervisedDaemon daemon("test", *directory);
+    EXPECT_TRUE(retry_for(base::Millis(30'000), [&] {
+        return daemon.keep_running({{"echo", "ran"}}) && daemon.keeps_exiting();
+    }));
+    EXPECT_EQ(daemon.log_tail(), "ran\nran");
+}
+
+TEST(Program, ReturnsOutputAndExit) {
+    const auto run =
+        base::run_program({.command = {"sh", "-c", "echo $A \"$0\" >&2; exit 3", "$b c"},
+                           .environment = {{"A", "a"}},
+                           .merges_errors = true})
+            .value();
+    EXPECT_EQ(run.output, "a $b c\n");
+    EXPECT_EQ(run.exit.text(), "exited with status 3");
+    EXPECT_EQ(base::run_program({{"/no/such/program"}}).error().code, base::Code::kNotFound);
+}
+
+TEST(Program, IsKilledAfterItsTimeout) {
+    for (const char* script : {"sleep 60; true", "exec sleep 60 >&-"})
+        EXPECT_EQ(base::run_program({{"sh", "-c", script}}, base::Millis(200))->exit.signal,
+                  SIGKILL);
+}
+
+TEST(Program, InheritsOnlyThePassedDescriptorInItsOwnGroup) {
+    const int passed = ::open("/dev/zero", O_RDONLY | O_CLOEXEC), other = ::dup(passed);
+    const auto run = base::run_program(
+        {.command = {"readlink", "/proc/self/fd/3", fmt::format("/proc/self/fd/{}", other)},
+         .group = base::Program::Group::kOwn,
+         .passed_fd = passed});
+    EXPECT_EQ(run->output, "/dev/zero\n");
+    ::close(passed);
+    ::close(other);
 }
 
 }  // namespace

@@ -1,6 +1,8 @@
 // Commands on the store itself: status, hashes, compaction, leadership, alarms.
 
 #include "hosts/node/host_api.h"
+#include "hosts/node/host_store.h"
+#include "hosts/system/table.h"
 #include "tools/coxctl/store_commands.h"
 
 #include <fmt/format.h>
@@ -9,12 +11,10 @@
 #include <CLI/CLI.hpp>
 #include <boost/json.hpp>
 #include <set>
-#include <thread>
 
 #include "hosts/node/member_warning.h"
 #include "hosts/system/retry.h"
 #include "kvstore/errors.h"
-#include "kvstore/proto/rpc.pb.h"
 #include "tools/coxctl/store_client.h"
 
 namespace tools {
@@ -28,10 +28,7 @@ base::Status compact(std::int64_t revision, bool physical) {
     pb::CompactionRequest request;
     request.set_revision(revision);
     request.set_physical(physical);
-    TRY_VOID([&]() -> base::Status {
-        TRY(auto response, call<pb::CompactionResponse>("/etcdserverpb.KV/Compact", request));
-        return {};
-    }());
+    TRY_VOID(call(request));
     if (as_json()) return print_json(json::object{{"compact_revision", revision}}), base::Status();
     fmt::print("compacted revision {}\n", revision);
     return {};
@@ -41,40 +38,27 @@ base::Status compact(std::int64_t revision, bool physical) {
 std::string member_name_at(Target all, const net::Endpoint& endpoint) {
     std::erase(all.endpoints, endpoint);
     if (all.endpoints.empty()) return "";
-    all.timeout = std::min(all.timeout, base::Millis(500));
-    const auto list = call_at<pb::MemberListResponse>(all, "/etcdserverpb.Cluster/MemberList",
-                                                      pb::MemberListRequest());
-    if (list)
-        for (const auto& m : list->members())
-            for (const auto& url : m.clienturls())
-                if (url.ends_with("//" + endpoint.to_string())) return m.name();
+    if (const auto list = known_members(all.within(std::min(all.timeout, base::Millis(500)))))
+        for (const ClusterNode& node : list->nodes)
+            if (node.client_url.ends_with("//" + endpoint.to_string())) return node.name;
     return "";
 }
 
 void print_status_table(const json::array& rows) {
-    std::vector<std::array<std::string, 7>> table{
-        {"NAME", "ENDPOINT", "ROLE", "REVISION", "SIZE", "VERSION", "PROBLEM"}};
+    Table table({"NAME", "ENDPOINT", "ROLE", "REVISION", "SIZE", "VERSION", "PROBLEM"});
     for (const json::value& row : rows) {
         const bool is_known = !value_at(row, "/revision").is_null();
         const char* role = value_at(row, "/leader") == true    ? "leader"
                            : value_at(row, "/learner") == true ? "learner"
                            : is_known                          ? "follower"
                                                                : "unknown";
-        table.push_back(
-            {one_line(string_at(row, "/name")), string_at(row, "/endpoint"), role,
-             is_known ? json::serialize(row.at("revision")) : "",
-             is_known ? fmt::format("{:.1f} MiB", number_at(row, "/db_size") / (1 << 20)) : "",
-             string_at(row, "/version"), string_at(row, "/warning") + string_at(row, "/error")});
+        table.add(one_line(string_at(row, "/name")), string_at(row, "/endpoint"), role,
+                  is_known ? json::serialize(row.at("revision")) : "",
+                  is_known ? fmt::format("{:.1f} MiB", number_at(row, "/db_size") / (1 << 20)) : "",
+                  string_at(row, "/version"),
+                  string_at(row, "/warning") + string_at(row, "/error"));
     }
-    for (std::size_t column = 0; column + 1 < table[0].size(); ++column) {
-        std::size_t width = 0;
-        for (const auto& cells : table)
-            width = std::max(width, cells[column].size());
-        for (auto& cells : table)
-            cells[column].resize(width, ' ');
-    }
-    for (const auto& cells : table)
-        fmt::print("{}\n", fmt::join(cells, "  "));
+    table.print();
 }
 
 // One line for every member; Unavailable when one of them does not answer. A learner need not serve
@@ -116,8 +100,7 @@ base::Status each_member(const std::function<base::Result<json::object>(const Ta
 // An election is no outage.
 base::Status wait_for_leader() {
     const auto has_leader = retry_for(std::min(call_timeout(), base::Millis(3000)), [] {
-        const auto s =
-            call<pb::StatusResponse>("/etcdserverpb.Maintenance/Status", pb::StatusRequest());
+        const auto s = call(pb::StatusRequest());
         return s && s->leader() != 0;
     });
     return has_leader ? base::Status() : base::unavailable("the datastore has no leader");
@@ -127,8 +110,7 @@ base::Status print_status() {
     std::set<std::uint64_t> clusters;
     bool has_leader = false;
     const auto ask = [&](const Target& one) -> base::Result<json::object> {
-        TRY(auto s, call_at<pb::StatusResponse>(one, "/etcdserverpb.Maintenance/Status",
-                                                pb::StatusRequest()));
+        TRY(auto s, one.call(pb::StatusRequest()));
         has_leader = has_leader || s.leader() != 0;
         clusters.insert(s.header().cluster_id());
         json::object row{{"id", fmt::format("{:x}", s.header().member_id())},
@@ -140,10 +122,9 @@ base::Status print_status() {
                          {"db_size", s.dbsize()},
                          {"learner", s.islearner()},
                          {"cluster", fmt::format("{:x}", s.header().cluster_id())}};
-        if (const auto list = call_at<pb::MemberListResponse>(
-                one, "/etcdserverpb.Cluster/MemberList", pb::MemberListRequest()))
-            for (const auto& m : list->members())
-                if (m.id() == s.header().member_id()) row["name"] = m.name();
+        if (const auto list = known_members(one))
+            if (const auto* own = list->find(&ClusterNode::id, s.header().member_id()))
+                row["name"] = own->name;
         const std::string metrics = member_metrics(one);
         row["version"] = member_version(metrics);
         if (const auto warning = member_warning(metrics, s); !warning.empty())
@@ -157,29 +138,19 @@ base::Status print_status() {
                        "restore, run coxctl leave --force on each node of the old cluster");
 }
 
-// Waits up to the target's timeout for a member that has not applied the revision yet.
-base::Result<pb::HashKVResponse> hash_at(const Target& member, std::int64_t revision) {
-    pb::HashKVRequest request;
-    request.set_revision(revision);
-    const auto until = std::chrono::steady_clock::now() + member.timeout;
-    for (;; std::this_thread::sleep_for(base::Millis(50))) {
-        auto h = call_at<pb::HashKVResponse>(member, "/etcdserverpb.Maintenance/HashKV", request);
-        if (h || !kvstore::errors::is(h.error(), kvstore::errors::future_revision()) ||
-            std::chrono::steady_clock::now() > until)
-            return h;
-    }
-}
-
 // Without a revision: at the newest of one member, for what they have each written last may differ
 // while somebody writes.
 base::Status hash(std::int64_t revision) {
     if (revision == 0) {
-        TRY(const auto s,
-            call<pb::StatusResponse>("/etcdserverpb.Maintenance/Status", pb::StatusRequest()));
+        TRY(const auto s, call(pb::StatusRequest()));
         revision = s.header().revision();
     }
-    return each_member([revision](const Target& one) -> base::Result<json::object> {
-        TRY(const auto h, hash_at(one, revision));
+    pb::HashKVRequest request;
+    request.set_revision(revision);
+    return each_member([&](const Target& one) -> base::Result<json::object> {
+        // A member may not have applied the revision yet.
+        TRY(const auto h,
+            call_despite(kvstore::errors::future_revision(), one.timeout, one, request));
         return json::object{{"hash", h.hash()},
                             {"revision", h.hash_revision()},
                             {"compact_revision", h.compact_revision()}};
@@ -187,20 +158,17 @@ base::Status hash(std::int64_t revision) {
 }
 
 base::Status move_leader(const std::string& to) {
-    std::uint64_t id = 0;
-    TRY(auto members,
-        call<pb::MemberListResponse>("/etcdserverpb.Cluster/MemberList", pb::MemberListRequest()));
-    for (const auto& m : members.members())
-        if (m.name() == to || fmt::format("{:x}", m.id()) == to) id = m.id();
-    if (id == 0) return base::invalid_argument("no such member: " + to);
+    TRY(const Membership members, call(pb::MemberListRequest()));
+    const ClusterNode* const member = members.find(to);
+    if (member == nullptr) return base::invalid_argument("no such member: " + to);
+    const std::uint64_t id = member->id;
     TRY(const Target all, every_member());
     base::Status last = base::unavailable("the cluster has no leader");
     for (const auto& endpoint : all.endpoints) {
         const Target one = all.only(endpoint);
         pb::MoveLeaderRequest request;
         request.set_targetid(id);
-        auto moved =
-            call_at<pb::MoveLeaderResponse>(one, "/etcdserverpb.Maintenance/MoveLeader", request);
+        auto moved = one.call(request);
         if (moved && as_json())
             return print_json(json::object{{"leader", fmt::format("{:x}", id)}}), base::Status();
         if (moved) return fmt::print("leadership moved to {:x}\n", id), base::Status();
@@ -212,16 +180,13 @@ base::Status move_leader(const std::string& to) {
 
 base::Status defragment() {
     return each_member([](const Target& one) -> base::Result<json::object> {
-        TRY(const std::string bytes,
-            call_bytes(one, "/etcdserverpb.Maintenance/Defragment",
-                       pb::DefragmentRequest().SerializeAsString(), base::Millis(600'000)));
+        TRY_VOID(one.within(std::chrono::minutes(10)).call(pb::DefragmentRequest()));
         return json::object{{"defragmented", true}};
     });
 }
 
 base::Status alarms(bool disarm) {
-    TRY(auto response,
-        call<pb::AlarmResponse>("/etcdserverpb.Maintenance/Alarm", pb::AlarmRequest()));
+    TRY(auto response, call(pb::AlarmRequest()));
     json::array rows;
     for (const auto& alarm : response.alarms()) {
         if (disarm) {
@@ -229,7 +194,7 @@ base::Status alarms(bool disarm) {
             request.set_action(pb::AlarmRequest::DEACTIVATE);
             request.set_memberid(alarm.memberid());
             request.set_alarm(alarm.alarm());
-            TRY(auto done, call<pb::AlarmResponse>("/etcdserverpb.Maintenance/Alarm", request));
+            TRY_VOID(call(request));
         }
         rows.push_back(json::object{{"member", fmt::format("{:x}", alarm.memberid())},
                                     {"alarm", pb::AlarmType_Name(alarm.alarm())}});

@@ -31,19 +31,18 @@ struct AuthFlags {
     KeyRange range;
 } auth_flags;
 
-template <class Response, class Request>
-base::Result<Response> call_auth(const std::string& method, const Request& request) {
+template <class Request>
+base::Result<ResponseTo<Request>> call_auth(const Request& request) {
     // Protobuf would send an invalid string, which no server can decode.
     for (const std::string& name : {auth_flags.user, auth_flags.role, auth_flags.password})
         if (!is_utf8(name)) return base::invalid_argument("names and passwords must be UTF-8");
-    return call<Response>(("/etcdserverpb.Auth/" + method).c_str(), request);
+    return call(request);
 }
 
 // Makes a change, and prints `message`.
-template <class Response, class Request>
-base::Status change_auth(const std::string& method, const Request& request,
-                         const std::string& message) {
-    TRY(const Response response, call_auth<Response>(method, request));
+template <class Request>
+base::Status change_auth(const Request& request, const std::string& message) {
+    TRY(const auto response, call_auth(request));
     print_response(response, {{"message", message}}, one_line(message) + '\n');
     return {};
 }
@@ -61,7 +60,7 @@ void print_names(const google::protobuf::Message& response, const char* field, c
 base::Result<pb::AuthRoleGetResponse> read_role(const std::string& name) {
     pb::AuthRoleGetRequest request;
     request.set_role(name);
-    return call_auth<pb::AuthRoleGetResponse>("RoleGet", request);
+    return call_auth(request);
 }
 
 std::string range_text(const std::string& key, const std::string& end) {
@@ -100,15 +99,13 @@ json::object role_json(const std::string& name, const pb::AuthRoleGetResponse& r
 base::Status add_role() {
     pb::AuthRoleAddRequest request;
     request.set_name(auth_flags.role);
-    return change_auth<pb::AuthRoleAddResponse>("RoleAdd", request,
-                                                "Role " + auth_flags.role + " created");
+    return change_auth(request, "Role " + auth_flags.role + " created");
 }
 
 base::Status delete_role() {
     pb::AuthRoleDeleteRequest request;
     request.set_role(auth_flags.role);
-    return change_auth<pb::AuthRoleDeleteResponse>("RoleDelete", request,
-                                                   "Role " + auth_flags.role + " deleted");
+    return change_auth(request, "Role " + auth_flags.role + " deleted");
 }
 
 base::Status get_role() {
@@ -118,8 +115,7 @@ base::Status get_role() {
 }
 
 base::Status list_roles() {
-    TRY(const auto list,
-        call_auth<pb::AuthRoleListResponse>("RoleList", pb::AuthRoleListRequest()));
+    TRY(const auto list, call_auth(pb::AuthRoleListRequest()));
     print_names(list, "roles", list.roles());
     return {};
 }
@@ -132,8 +128,7 @@ base::Status grant_permission() {
                                          : auth_flags.permission == "write"
                                              ? authpb::Permission::WRITE
                                              : authpb::Permission::READWRITE);
-    return change_auth<pb::AuthRoleGrantPermissionResponse>("RoleGrantPermission", request,
-                                                            "Role " + auth_flags.role + " updated");
+    return change_auth(request, "Role " + auth_flags.role + " updated");
 }
 
 base::Status revoke_permission() {
@@ -141,12 +136,11 @@ base::Status revoke_permission() {
     request.set_role(auth_flags.role);
     auth_flags.range.fill(&request);
     const std::string& key = auth_flags.range.key;
-    return change_auth<pb::AuthRoleRevokePermissionResponse>(
-        "RoleRevokePermission", request,
-        fmt::format("Permission of {} is revoked from role {}",
-                    request.range_end().empty() ? "key " + key
+    return change_auth(request, fmt::format("Permission of {} is revoked from role {}",
+                                            request.range_end().empty()
+                                                ? "key " + key
                                                 : "range " + range_text(key, request.range_end()),
-                    auth_flags.role));
+                                            auth_flags.role));
 }
 
 // --- users
@@ -181,20 +175,19 @@ base::Status add_user() {
     request.set_name(user);
     request.set_password(auth_flags.password);
     request.mutable_options()->set_no_password(auth_flags.has_no_password);
-    return change_auth<pb::AuthUserAddResponse>("UserAdd", request, "User " + user + " created");
+    return change_auth(request, "User " + user + " created");
 }
 
 base::Status delete_user() {
     pb::AuthUserDeleteRequest request;
     request.set_name(auth_flags.user);
-    return change_auth<pb::AuthUserDeleteResponse>("UserDelete", request,
-                                                   "User " + auth_flags.user + " deleted");
+    return change_auth(request, "User " + auth_flags.user + " deleted");
 }
 
 base::Status get_user() {
     pb::AuthUserGetRequest request;
     request.set_name(auth_flags.user);
-    TRY(const auto user, call_auth<pb::AuthUserGetResponse>("UserGet", request));
+    TRY(const auto user, call_auth(request));
     json::object out{{"name", auth_flags.user},
                      {"roles", json::array(user.roles().begin(), user.roles().end())}};
     std::string text = "User: " + one_line(auth_flags.user) + '\n';
@@ -220,8 +213,7 @@ base::Status get_user() {
 }
 
 base::Status list_users() {
-    TRY(const auto list,
-        call_auth<pb::AuthUserListResponse>("UserList", pb::AuthUserListRequest()));
+    TRY(const auto list, call_auth(pb::AuthUserListRequest()));
     print_names(list, "users", list.users());
     return {};
 }
@@ -231,58 +223,52 @@ base::Status change_password() {
     pb::AuthUserChangePasswordRequest request;
     request.set_name(auth_flags.user);
     request.set_password(auth_flags.password);
-    return change_auth<pb::AuthUserChangePasswordResponse>("UserChangePassword", request,
-                                                           "Password updated");
+    return change_auth(request, "Password updated");
 }
 
 base::Status grant_role() {
     pb::AuthUserGrantRoleRequest request;
     request.set_user(auth_flags.user);
     request.set_role(auth_flags.role);
-    return change_auth<pb::AuthUserGrantRoleResponse>(
-        "UserGrantRole", request,
-        fmt::format("Role {} is granted to user {}", auth_flags.role, auth_flags.user));
+    return change_auth(
+        request, fmt::format("Role {} is granted to user {}", auth_flags.role, auth_flags.user));
 }
 
 base::Status revoke_role() {
     pb::AuthUserRevokeRoleRequest request;
     request.set_name(auth_flags.user);
     request.set_role(auth_flags.role);
-    return change_auth<pb::AuthUserRevokeRoleResponse>(
-        "UserRevokeRole", request,
-        fmt::format("Role {} is revoked from user {}", auth_flags.role, auth_flags.user));
+    return change_auth(
+        request, fmt::format("Role {} is revoked from user {}", auth_flags.role, auth_flags.user));
 }
 
 // --- auth
 
 base::Status enable_auth() {
     const auto enable = [] {
-        return change_auth<pb::AuthEnableResponse>("AuthEnable", pb::AuthEnableRequest(),
-                                                   "Authentication Enabled");
+        return change_auth(pb::AuthEnableRequest(), "Authentication Enabled");
     };
     base::Status enabled = enable();
     if (enabled || !kvstore::errors::is(enabled.error(), kvstore::errors::root_role_not_exist()))
         return enabled;
     pb::AuthRoleAddRequest role;
     role.set_name("root");
-    if (const auto added = call_auth<pb::AuthRoleAddResponse>("RoleAdd", role);
+    if (const auto added = call_auth(role);
         !added && !kvstore::errors::is(added.error(), kvstore::errors::role_already_exist()))
         return added.error();
     pb::AuthUserGrantRoleRequest grant;
     grant.set_user("root");
     grant.set_role("root");
-    TRY_VOID(call_auth<pb::AuthUserGrantRoleResponse>("UserGrantRole", grant));
+    TRY_VOID(call_auth(grant));
     return enable();
 }
 
 base::Status disable_auth() {
-    return change_auth<pb::AuthDisableResponse>("AuthDisable", pb::AuthDisableRequest(),
-                                                "Authentication Disabled");
+    return change_auth(pb::AuthDisableRequest(), "Authentication Disabled");
 }
 
 base::Status print_auth_status() {
-    TRY(const auto status,
-        call_auth<pb::AuthStatusResponse>("AuthStatus", pb::AuthStatusRequest()));
+    TRY(const auto status, call_auth(pb::AuthStatusRequest()));
     print_response(status,
                    {{"enabled", status.enabled()}, {"auth_revision", status.authrevision()}},
                    fmt::format("Authentication Status: {}\nAuthRevision: {}\n", status.enabled(),

@@ -12,6 +12,7 @@
 #include "base/file.h"
 #include "client/http_client.h"
 #include "client/kubeconfig.h"
+#include "hosts/system/table.h"
 #include "scheduler/framework.h"
 #include "scheduler/view.h"
 #include "tools/coxctl/explain_command.h"
@@ -73,11 +74,11 @@ base::Task<Answer> ask_for_explanation(std::shared_ptr<api::Client> client, Flag
 }
 
 void print_refused(const scheduler::Explanation& explanation) {
-    fmt::print("\n{:<24} {:<18} {}\n", "NODE", "REFUSED BY", "WHY");
+    Table table({"NODE", "REFUSED BY", "WHY"});
     for (const auto& node : explanation.nodes)
         if (!node.refused_by.empty())
-            fmt::print("{:<24} {:<18} {}\n", node.name, node.refused_by,
-                       fmt::join(node.reasons, ", "));
+            table.add(node.name, node.refused_by, fmt::to_string(fmt::join(node.reasons, ", ")));
+    fmt::print("\n{}", table.text());
 }
 
 void print_scores(const scheduler::Explanation& explanation) {
@@ -85,13 +86,12 @@ void print_scores(const scheduler::Explanation& explanation) {
     std::erase_if(nodes, [](const auto& node) { return !node.refused_by.empty(); });
     std::stable_sort(nodes.begin(), nodes.end(),
                      [](const auto& a, const auto& b) { return a.total > b.total; });
-    fmt::print("\n{:<24} {:>5}  {}\n", "NODE", "SCORE", fmt::join(explanation.scorers, "  "));
-    for (const auto& node : nodes) {
-        fmt::print("{:<24} {:>5}", node.name, node.total);
-        for (std::size_t i = 0; i < node.scores.size(); ++i)
-            fmt::print("  {:>{}}", node.scores[i], explanation.scorers[i].size());
-        fmt::print("\n");
-    }
+    std::vector<std::string> titles{"NODE", "SCORE"};
+    titles.insert(titles.end(), explanation.scorers.begin(), explanation.scorers.end());
+    Table table(titles);
+    for (const auto& node : nodes)
+        table.add(node.name, node.total, node.scores);
+    fmt::print("\n{}", table.text());
 }
 
 boost::json::value to_json(const Answer& answer) {

@@ -1,4 +1,4 @@
-// `coxctl init`, `join`, `leave`, `start` and `stop`.
+// `coxctl init`, `join`, `start`, `stop` and `restart`.
 
 #include "tools/coxctl/host_commands.h"
 
@@ -7,8 +7,6 @@
 #include <CLI/CLI.hpp>
 #include <filesystem>
 #include <set>
-#include <thread>
-#include <unistd.h>
 
 #include "base/bytes.h"
 #include "base/file.h"
@@ -31,13 +29,9 @@
 #include "hosts/worker/service.h"
 #include "hosts/worker/worker_host.h"
 #include "kvstore/admin/find_identity.h"
-#include "kvstore/admin/known_peers.h"
-#include "kvstore/proto/rpc.pb.h"
 #include "tools/coxctl/store_client.h"
 
 namespace tools {
-
-namespace pb = etcdserverpb;
 
 namespace {
 
@@ -63,10 +57,6 @@ struct Flags {
     std::string address;
     // restart
     RolloutOptions rollout;
-    // leave
-    bool yes = false;
-    bool force = false;
-    bool deletes_volumes = false;
 } flags;
 
 void check_after(const MasterHost& host) {
@@ -118,29 +108,8 @@ base::Status add_member_worker(const MasterHost& host) {
     return done;
 }
 
-bool is_only_worker() {
-    const auto member = MasterHost::open(flags.host.directory);
-    return !member && member.error().code == base::Code::kNotFound &&
-           has_worker(flags.host.directory) && !hosts::HostFiles(flags.host.directory).keyring();
-}
-
-// Does nothing without a worker.
 base::Status on_worker(const char* verb, base::Status (*run)()) {
-    if (!has_worker(flags.host.directory)) return {};
-    if (!flags.dry_run) return run();
-    return fmt::print("{} the worker on this host\n", verb), base::Status();
-}
-
-base::Status leave_worker() {
-    TRY(const WorkerConfig config, read_worker_config());
-    TRY_VOID(remove_worker({.deletes_volumes = flags.deletes_volumes, .force = flags.force}));
-    // A node may not delete itself.
-    const auto member = MasterHost::open(flags.host.directory);
-    const bool is_deleted =
-        member && !flags.force && call_api(*member, "DELETE", "/api/v1/nodes/" + config.name);
-    say("{} is no longer a worker{}", config.name,
-        is_deleted ? "" : "; run kubectl delete node " + config.name);
-    return {};
+    return act_on_worker(flags.host.directory, flags.dry_run, verb, run);
 }
 
 // --- init
@@ -314,97 +283,6 @@ base::Status join() {
     return {};
 }
 
-// --- leave
-
-bool is_interactive() {
-    return ::isatty(STDIN_FILENO) == 1 && ::isatty(STDERR_FILENO) == 1;
-}
-
-base::Status check_cluster_may_be_deleted() {
-    if (flags.yes) return {};
-    return base::Error(base::Code::kFailedPrecondition,
-                       "this is the cluster's only control-plane node; add --delete-cluster to "
-                       "delete it and all cluster data. That also deletes cluster.key: save it "
-                       "first, or no snapshot can be restored");
-}
-
-// Takes it out of the store.
-base::Status leave_store(const MasterHost& host, bool only_checks) {
-    TRY(const Target store, host_target(host));
-    const auto list = members_of(store);
-    if (!list)
-        return list.error().with_context(
-            "cannot list the datastore members (--force removes this node without contacting the "
-            "cluster)");
-    // Its name may not have got there yet.
-    const pb::Member* own = nullptr;
-    for (const auto& m : list->members())
-        if (m.name() == host.name() || (m.peerurls_size() > 0 && m.peerurls(0) == host.peer_url()))
-            own = &m;
-    if (own == nullptr) return {};
-    if (list->members_size() > 1)
-        return only_checks ? base::Status() : remove_member(store, own->id());
-    return check_cluster_may_be_deleted();
-}
-
-// By its own member's list, or else by the last one that the member saved. A host that has not
-// finished joining or migrating has neither.
-bool is_only_voter(const MasterHost& host) {
-    if (host.is_standby() || host.settings().value_or(Spec()).contains("migration-etcd-server"))
-        return false;
-    if (const auto nodes = list_nodes(host, host.client_url(), base::Millis(1000)))
-        return std::ranges::all_of(*nodes, [&](const ClusterNode& node) {
-            return node.is_learner || node.name == host.name() || node.peer_url == host.peer_url();
-        });
-    const auto peers = read_known_peers(host.files().path(kKnownPeersFile));
-    return peers && peers->client_urls.empty();
-}
-
-base::Status leave() {
-    if (is_only_worker()) return on_worker("remove", leave_worker);
-    TRY(const MasterHost host, flags.force ? MasterHost::open_for_removal(flags.host.directory)
-                                           : MasterHost::open(flags.host.directory));
-    if (flags.force && !flags.yes && is_only_voter(host)) {
-        // Scripts rely on --force alone, as before a restore.
-        if (is_interactive()) return check_cluster_may_be_deleted();
-        say("warning: this is the cluster's only control-plane node, so this deletes the cluster");
-    }
-    base::Result<std::unique_ptr<ClusterLock>> lock = nullptr;
-    if (!flags.force) {
-        TRY_VOID(leave_store(host, true));
-        // The lock is a write, and a node can also leave while the quota is full.
-        if (!flags.dry_run) lock = ClusterLock::acquire(host, "coxctl leave");
-        if (!lock && lock.error().code == base::Code::kAborted) return lock.error();
-        const auto members = print_checkup(flags.host.directory, "before this node leaves");
-        if (const std::string hazard = stop_hazard(members, host.name());
-            !hazard.empty() && !has_quorum_without(members, host.name(), true))
-            return base::Error(base::Code::kFailedPrecondition, hazard);
-    }
-    TRY_VOID(on_worker("remove", leave_worker));
-    if (flags.dry_run) {
-        fmt::print(
-            "remove member {} from the datastore\n"
-            "stop it, and delete {} and the files that coxctl created in {}, including "
-            "cluster.key\n",
-            host.name(), host.data_dir(), host.files().directory());
-        return {};
-    }
-    if (!flags.force) TRY_VOID(leave_store(host, false));
-    lock = nullptr;  // while this host has its certificates
-    TRY_VOID(host.remove());
-    say("{} is no longer a control-plane node", host.name());
-    std::error_code missing;
-    if (const std::string snapshots = host.state() + "/snapshots";
-        !std::filesystem::is_empty(snapshots, missing) && !missing)
-        say("its snapshots remain in {}. Restoring one needs cluster.key, which is now deleted from "
-            "this host. Any taken without encryption hold Secrets in plaintext",
-            snapshots);
-    for (const auto& entry : std::filesystem::directory_iterator(host.state(), missing))
-        if (entry.path().extension() == ".db" || entry.path().stem().string().starts_with("data-"))
-            say("{} remains too, and holds earlier cluster data", entry.path().string());
-    return {};
-}
-
 // --- start and stop
 
 // What this host has says that it is elsewhere.
@@ -419,14 +297,9 @@ base::Status move(MasterHost* host) {
 }
 
 base::Status insist(const std::function<base::Status()>& what) {
-    const auto until = std::chrono::steady_clock::now() + kReadyTimeout;
-    for (;;) {
-        const auto done = what();
-        if (done) return done;
-        if (std::chrono::steady_clock::now() > until)
-            return done.error().with_context("cannot register the new address with the cluster");
-        std::this_thread::sleep_for(base::Millis(200));
-    }
+    const base::Status done = retry_for(kReadyTimeout, what);
+    return done ? done
+                : done.error().with_context("cannot register the new address with the cluster");
 }
 
 // The others cannot reach it before they know; one that is alone tells itself. Where clients reach
@@ -454,7 +327,7 @@ base::Status tell_ready(const MasterHost& host, bool with_worker) {
 }
 
 base::Status start() {
-    if (is_only_worker())
+    if (is_only_worker(flags.host.directory))
         return flags.address.empty()
                    ? on_worker("start", start_worker)
                    : base::invalid_argument(fmt::format(
@@ -486,7 +359,7 @@ base::Status check_stop(const MasterHost& host, std::string_view when) {
 }
 
 base::Status stop() {
-    if (is_only_worker()) return on_worker("stop", stop_worker);
+    if (is_only_worker(flags.host.directory)) return on_worker("stop", stop_worker);
     TRY(const MasterHost host, MasterHost::open(flags.host.directory));
     TRY_VOID(check_stop(host, "before this node stops"));
     TRY_VOID(on_worker("stop", stop_worker));
@@ -496,7 +369,7 @@ base::Status stop() {
 }
 
 base::Status restart() {
-    if (is_only_worker() && !flags.rollout.restarts_all) {
+    if (is_only_worker(flags.host.directory) && !flags.rollout.restarts_all) {
         TRY_VOID(on_worker("stop", stop_worker));
         return on_worker("start", start_worker);
     }
@@ -521,7 +394,7 @@ base::Status configure_service() {
 CLI::App* command(CLI::App& app, int* exit_code, const char* name, const char* help,
                   base::Status (*run)()) {
     auto* sub = host_command(app, exit_code, name, help, run, &flags.host.directory);
-    sub->add_flag("--dry-run", flags.dry_run, "Print the planned steps without changing anything.");
+    add_dry_run_flag(sub, &flags.dry_run);
     return sub;
 }
 
@@ -611,17 +484,7 @@ void add_host_commands(CLI::App& app, int* exit_code) {
                  "Update this host's systemd unit from config.yaml without restarting it. coxctl "
                  "start and coxctl restart also do this.",
                  configure_service, &flags.host.directory);
-    auto* last = command(
-        app, exit_code, "leave",
-        "Remove this node from its cluster and delete its data, configuration and keys.", leave);
-    last->add_flag("--delete-cluster", flags.yes,
-                   "Allow removing the only control-plane node, which deletes the cluster.");
-    last->add_flag("--delete-volumes", flags.deletes_volumes,
-                   "Also delete the data of this worker's local PersistentVolumes.");
-    last->add_flag("--force", flags.force,
-                   "Do not contact the cluster. If it still exists, it keeps this node as a member "
-                   "until coxctl member remove. On a terminal, the only control-plane node also "
-                   "needs --delete-cluster.");
+    add_leave_command(app, exit_code);
 }
 
 }  // namespace tools

@@ -17,7 +17,8 @@ class Option;
 
 namespace tools {
 
-void add_host_commands(CLI::App& app, int* exit_code);  // init, join, leave, start, stop
+void add_host_commands(CLI::App& app, int* exit_code);  // init, join, start, stop, restart
+void add_leave_command(CLI::App& app, int* exit_code);
 void add_recovery_commands(CLI::App& app, int* exit_code);
 void add_standby_commands(CLI::App& app, int* exit_code);
 void add_promote_command(CLI::App& standby, int* exit_code);
@@ -42,5 +43,14 @@ struct JoinOptions;
 void add_join_options(CLI::App* command, JoinOptions* options);
 // The flags of those that make a master.
 void add_host_options(CLI::App* command, HostOptions* options);
+void add_dry_run_flag(CLI::App* command, bool* dry_run);
+
+// Whether a person can read a rejection and repeat the command.
+bool is_interactive();
+// Whether the host with this --dir has a worker and no control plane.
+bool is_only_worker(const std::string& directory);
+// Calls `run` if it has a worker. A dry run only prints `verb`.
+base::Status act_on_worker(const std::string& directory, bool dry_run, const char* verb,
+                           base::Status (*run)());
 
 }  // namespace tools

@@ -1,9 +1,12 @@
-// The flags that the commands of a host share.
+// The flags and checks that the commands of a host share.
+
+#include <unistd.h>
 
 #include <CLI/CLI.hpp>
 
 #include "hosts/operations/join_host.h"
 #include "hosts/operations/separate_hosts.h"
+#include "hosts/worker/worker_host.h"
 #include "tools/coxctl/host_commands.h"
 #include "tools/coxctl/store_client.h"
 
@@ -79,6 +82,28 @@ void add_join_options(CLI::App* sub, JoinOptions* o) {
     sub->add_option(
         "--ca-hash", o->ca_hash,
         "Hash of the cluster CA, with which this host verifies the cluster before it joins.");
+}
+
+void add_dry_run_flag(CLI::App* command, bool* dry_run) {
+    command->add_flag("--dry-run", *dry_run, "Print the planned steps without changing anything.");
+}
+
+bool is_interactive() {
+    return ::isatty(STDIN_FILENO) == 1 && ::isatty(STDERR_FILENO) == 1;
+}
+
+bool is_only_worker(const std::string& directory) {
+    const auto member = MasterHost::open(directory);
+    return !member && member.error().code == base::Code::kNotFound && has_worker(directory) &&
+           !hosts::HostFiles(directory).keyring();
+}
+
+base::Status act_on_worker(const std::string& directory, bool dry_run, const char* verb,
+                           base::Status (*run)()) {
+    if (!has_worker(directory)) return {};
+    if (!dry_run) return run();
+    fmt::print("{} the worker on this host\n", verb);
+    return {};
 }
 
 }  // namespace tools

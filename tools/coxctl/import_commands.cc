@@ -55,12 +55,12 @@ base::Status import_all(const ImportFlags& flags) {
     if (flags.snapshot.empty()) {
         auto from = make_target(flags.from, flags.tls, flags.user);
         if (!from) return from.error().with_context("--from");
-        source.emplace(*from, call_timeout());
+        source.emplace(*from);
         reader = make_api_source(*source, flags.options.prefix);
     } else {
         TRY(reader, open_snapshot_source(flags.snapshot, flags.options.prefix));
     }
-    StoreSession destination(to, call_timeout());
+    StoreSession destination(to);
     Progress progress;
     auto done = run_import(*reader, destination, flags.options,
                            [&](const ImportCounts& counts) { progress(counts); });

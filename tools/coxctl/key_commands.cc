@@ -109,7 +109,7 @@ base::Task<pb::RangeResponse> stream_range(base::Loop* loop, Target store, std::
         const auto message = co_await stream->read();
         if (!message) co_return message.error().with_context("--stream");
         if (!*message) co_return whole;
-        if (!chunk.ParseFromString(**message)) co_return undecodable_response(store, kPath);
+        if (!chunk.ParseFromString(**message)) co_return store.undecodable(kPath);
     }
 }
 
@@ -123,8 +123,7 @@ base::Status get_keys() {
         return stream_range(&loop, store, request.SerializeAsString());
     };
     TRY(const auto response,
-        key_flags.streams ? base::run_blocking<pb::RangeResponse>(stream)
-                          : call_at<pb::RangeResponse>(store, "/etcdserverpb.KV/Range", request));
+        key_flags.streams ? base::run_blocking<pb::RangeResponse>(stream) : store.call(request));
     print_range(response);
     if (response.count() == 0 && !key_flags.range.key.starts_with('/') &&
         ::isatty(STDERR_FILENO) == 1)
@@ -136,8 +135,7 @@ base::Status delete_keys() {
     pb::DeleteRangeRequest request;
     key_flags.range.fill(&request);
     request.set_prev_kv(key_flags.prev_kv);
-    TRY(const auto response,
-        call<pb::DeleteRangeResponse>("/etcdserverpb.KV/DeleteRange", request));
+    TRY(const auto response, call(request));
     json::object out{{"revision", response.header().revision()}, {"deleted", response.deleted()}};
     if (key_flags.prev_kv) out["prev_kvs"] = kvs_json(response.prev_kvs());
     std::string text = fmt::format("{}\n", response.deleted());
@@ -166,7 +164,7 @@ base::Status put_key() {
     request.set_prev_kv(key_flags.prev_kv);
     request.set_ignore_value(key_flags.ignores_value);
     request.set_ignore_lease(key_flags.ignores_lease);
-    TRY(const auto response, call<pb::PutResponse>("/etcdserverpb.KV/Put", request));
+    TRY(const auto response, call(request));
     json::object out{{"revision", response.header().revision()}};
     if (response.has_prev_kv()) out["prev_kv"] = kv_json(response.prev_kv());
     print_response(response, out,

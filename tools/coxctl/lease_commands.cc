@@ -29,8 +29,7 @@ std::string lease_name(std::int64_t id) {
 base::Status grant_lease(std::int64_t ttl) {
     pb::LeaseGrantRequest request;
     request.set_ttl(ttl);
-    TRY(const auto response,
-        call<pb::LeaseGrantResponse>("/etcdserverpb.Lease/LeaseGrant", request));
+    TRY(const auto response, call(request));
     const std::string name = lease_name(response.id());
     print_response(response, {{"id", name}, {"ttl", response.ttl()}},
                    fmt::format("lease {} granted with TTL({}s)\n", name, response.ttl()));
@@ -41,8 +40,7 @@ base::Status revoke_lease(const std::string& text) {
     pb::LeaseRevokeRequest request;
     TRY(const std::int64_t id, lease_id(text));
     request.set_id(id);
-    TRY(const auto response,
-        call<pb::LeaseRevokeResponse>("/etcdserverpb.Lease/LeaseRevoke", request));
+    TRY(const auto response, call(request));
     print_response(
         response, {{"id", lease_name(id)}, {"revision", response.header().revision()}},
         fmt::format("lease {} revoked\n", is_simple_write_out() ? lease_name(id) : text));
@@ -54,7 +52,7 @@ base::Result<pb::LeaseTimeToLiveResponse> time_to_live(const std::string& text, 
     TRY(const std::int64_t id, lease_id(text));
     request.set_id(id);
     request.set_keys(with_keys);
-    return call<pb::LeaseTimeToLiveResponse>("/etcdserverpb.Lease/LeaseTimeToLive", request);
+    return call(request);
 }
 
 json::object lease_json(const std::string& id, const pb::LeaseTimeToLiveResponse& lease) {
@@ -116,8 +114,7 @@ base::Task<void> keep_lease_alive(base::Loop* loop, Target store, std::int64_t i
 }
 
 base::Status list_leases() {
-    TRY(const auto response,
-        call<pb::LeaseLeasesResponse>("/etcdserverpb.Lease/LeaseLeases", pb::LeaseLeasesRequest()));
+    TRY(const auto response, call(pb::LeaseLeasesRequest()));
     json::array leases;
     std::string text =
         is_simple_write_out() ? fmt::format("found {} leases\n", response.leases_size()) : "";

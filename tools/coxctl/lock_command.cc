@@ -56,8 +56,7 @@ class LockHolder {
         pb::LeaseGrantRequest grant;
         grant.set_ttl(ttl_seconds_);
         const auto began = std::chrono::steady_clock::now();
-        CO_TRY(const auto lease, co_await call_within_timeout<pb::LeaseGrantResponse>(
-                                     "/etcdserverpb.Lease/LeaseGrant", grant.SerializeAsString()));
+        CO_TRY(const auto lease, co_await call_within_timeout(grant));
         lease_ = lease.id();
         ttl_seconds_ = lease.ttl();
         expiry_ = began + std::chrono::seconds(ttl_seconds_);
@@ -78,8 +77,7 @@ class LockHolder {
         }
         pb::LeaseRevokeRequest revoke;
         revoke.set_id(lease_);
-        const auto revoked = co_await call_within_timeout<pb::LeaseRevokeResponse>(
-            "/etcdserverpb.Lease/LeaseRevoke", revoke.SerializeAsString());
+        const auto revoked = co_await call_within_timeout(revoke);
         connection_.close();
         co_await tasks_.stop();
         if (outcome && !revoked && revoked.error().code != base::Code::kNotFound)
@@ -89,11 +87,11 @@ class LockHolder {
 
   private:
     // For a call that is safe to repeat.
-    template <class Response>
-    base::Task<Response> call_within_timeout(const char* path, std::string request) {
+    template <class Request>
+    base::Task<ResponseTo<Request>> call_within_timeout(Request request) {
         const auto deadline = std::chrono::steady_clock::now() + timeout_;
         for (;;) {
-            auto response = co_await connection_.call<Response>(path, request, timeout_);
+            auto response = co_await connection_.call(request, timeout_);
             if (response || std::chrono::steady_clock::now() >= deadline) co_return response;
             CO_TRY_VOID(co_await connection_.recover(response.error()));
         }
@@ -141,8 +139,7 @@ class LockHolder {
         put->set_lease(lease_);
         txn.add_success()->mutable_request_range()->set_key(key);
         txn.add_failure()->mutable_request_range()->set_key(key);
-        CO_TRY(const auto done, co_await connection_.call<pb::TxnResponse>(
-                                    "/etcdserverpb.KV/Txn", txn.SerializeAsString(), timeout_));
+        CO_TRY(const auto done, co_await connection_.call(txn, timeout_));
         if (done.responses().empty() || done.responses().rbegin()->response_range().kvs().empty())
             co_return base::internal_error("the datastore did not return the lock's key");
         co_return done.responses().rbegin()->response_range();
@@ -158,9 +155,7 @@ class LockHolder {
         newest.set_sort_target(pb::RangeRequest::CREATE);
         newest.set_sort_order(pb::RangeRequest::DESCEND);
         newest.set_limit(2);
-        CO_TRY(const auto queue,
-               co_await connection_.call<pb::RangeResponse>("/etcdserverpb.KV/Range",
-                                                            newest.SerializeAsString(), timeout_));
+        CO_TRY(const auto queue, co_await connection_.call(newest, timeout_));
         // If its key was deleted meanwhile, it queues again.
         if (queue.kvs().empty() || queue.kvs(0).key() != own.kvs(0).key()) co_return base::Status();
         if (queue.kvs_size() == 1) {
@@ -173,7 +168,7 @@ class LockHolder {
         watch.mutable_create_request()->set_key(queue.kvs(1).key());
         watch.mutable_create_request()->set_start_revision(queue.header().revision() + 1);
         const auto stream =
-            co_await connection_.open("/etcdserverpb.Watch/Watch", watch.SerializeAsString());
+            co_await connection_.open(Rpc<pb::WatchRequest>::kPath, watch.SerializeAsString());
         if (!stream) co_return stream.error();
         for (;;) {
             CO_TRY(const auto response, co_await connection_.read_watch(*stream));

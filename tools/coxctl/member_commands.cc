@@ -6,11 +6,10 @@
 #include <boost/json.hpp>
 #include <charconv>
 #include <chrono>
-#include <thread>
 
+#include "hosts/node/host_store.h"
+#include "hosts/system/table.h"
 #include "kvstore/errors.h"
-#include "kvstore/proto/members.pb.h"
-#include "kvstore/proto/rpc.pb.h"
 #include "tools/coxctl/store_client.h"
 #include "tools/coxctl/store_commands.h"
 
@@ -34,27 +33,26 @@ base::Status print_members(const Response& response) {
                                        {"learner", m.islearner()}});
     }
     if (as_json()) return print_json(json::object{{"members", std::move(members)}}), base::Status();
-    fmt::print("{:<18} {:<10} {:<28} {:<28} {}\n", "ID", "NAME", "PEER", "CLIENT", "LEARNER");
+    Table table({"ID", "NAME", "PEER", "CLIENT", "LEARNER"});
     for (const auto& m : response.members())
-        fmt::print("{:<18x} {:<10} {:<28} {:<28} {}\n", m.id(), one_line(m.name()),
-                   m.peerurls_size() > 0 ? m.peerurls(0) : "",
-                   m.clienturls_size() > 0 ? m.clienturls(0) : "", m.islearner() ? "yes" : "no");
+        table.add(fmt::format("{:x}", m.id()), one_line(m.name()),
+                  m.peerurls_size() > 0 ? m.peerurls(0) : "",
+                  m.clienturls_size() > 0 ? m.clienturls(0) : "", m.islearner() ? "yes" : "no");
+    table.print();
     return {};
 }
 
 base::Status member_list() {
     pb::MemberListRequest request;
     request.set_linearizable(true);
-    TRY(auto response, call<pb::MemberListResponse>("/etcdserverpb.Cluster/MemberList", request));
+    TRY(auto response, call(request));
     return print_members(response);
 }
 
 // By its id in hexadecimal or, when that is one member's only, its name.
 base::Result<std::uint64_t> find_member(const std::string& text) {
-    TRY(auto list,
-        call<pb::MemberListResponse>("/etcdserverpb.Cluster/MemberList", pb::MemberListRequest()));
-    for (const auto& m : list.members())
-        if (m.name() == text || fmt::format("{:x}", m.id()) == text) return m.id();
+    TRY(const Membership list, call(pb::MemberListRequest()));
+    if (const ClusterNode* member = list.find(text)) return member->id;
     std::uint64_t id = 0;
     const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), id, 16);
     if (error != std::errc() || end != text.data() + text.size())
@@ -67,7 +65,7 @@ base::Status member_add(const std::vector<std::string>& urls, bool learner) {
     for (const auto& url : urls)
         request.add_peerurls(url);
     request.set_islearner(learner);
-    TRY(auto response, call<pb::MemberAddResponse>("/etcdserverpb.Cluster/MemberAdd", request));
+    TRY(auto response, call(request));
     if (as_json())
         return print_json(json::object{{"id", fmt::format("{:x}", response.member().id())},
                                        {"members", response.members_size()}}),
@@ -77,11 +75,11 @@ base::Status member_add(const std::vector<std::string>& urls, bool learner) {
     return {};
 }
 
-template <class Request, class Response>
-base::Status change(const char* path, Request request, const std::string& text) {
+template <class Request>
+base::Status change(Request request, const std::string& text) {
     TRY(const std::uint64_t id, find_member(text));
     request.set_id(id);
-    TRY(auto response, call<Response>(path, request));
+    TRY(auto response, call(request));
     return print_members(response);
 }
 
@@ -89,13 +87,7 @@ base::Status member_update(const std::string& text, const std::vector<std::strin
     pb::MemberUpdateRequest request;
     for (const auto& url : urls)
         request.add_peerurls(url);
-    return change<pb::MemberUpdateRequest, pb::MemberUpdateResponse>(
-        "/etcdserverpb.Cluster/MemberUpdate", std::move(request), text);
-}
-
-base::Status member_remove(const std::string& text) {
-    return change<pb::MemberRemoveRequest, pb::MemberRemoveResponse>(
-        "/etcdserverpb.Cluster/MemberRemove", {}, text);
+    return change(std::move(request), text);
 }
 
 // Again where the leader failed meanwhile: it may have been done all the same.
@@ -105,8 +97,7 @@ base::Status member_promote(const std::string& text) {
     TRY(const std::uint64_t id, find_member(text));
     request.set_id(id);
     for (int tries = 1;; ++tries) {
-        auto response =
-            call<pb::MemberPromoteResponse>("/etcdserverpb.Cluster/MemberPromote", request);
+        auto response = call(request);
         if (response) return print_members(*response);
         const base::Error& error = response.error();
         if (tries > 1 && kvstore::errors::is(error, kvstore::errors::not_learner()))
@@ -129,16 +120,10 @@ base::Status members_change(const std::vector<std::string>& promote,
         TRY(const std::uint64_t id, find_member(text));
         request.add_remove(id);
     }
-    const auto until = std::chrono::steady_clock::now() + std::chrono::seconds(wait_seconds);
-    for (;;) {
-        auto response =
-            call<coxswainpb::MembersChangeResponse>("/coxswainpb.Members/Change", request);
-        if (response) return print_members(*response);
-        const bool behind =
-            kvstore::errors::is(response.error(), kvstore::errors::learner_not_ready());
-        if (!behind || std::chrono::steady_clock::now() >= until) return response.error();
-        std::this_thread::sleep_for(base::Millis(200));
-    }
+    TRY(const Target store, target());
+    TRY(const auto response, call_despite(kvstore::errors::learner_not_ready(),
+                                          std::chrono::seconds(wait_seconds), store, request));
+    return print_members(response);
 }
 
 }  // namespace
@@ -166,7 +151,7 @@ void add_member_commands(CLI::App& app, int* exit_code) {
         ->delimiter(',')
         ->required();
     store_command(*member, exit_code, "remove", "Remove a member.",
-                  [] { return member_remove(text); })
+                  [] { return change(pb::MemberRemoveRequest(), text); })
         ->add_option("member", text, "Name or hexadecimal ID of the member.")
         ->required();
     store_command(*member, exit_code, "promote", "Promote a learner to a voting member.",
@@ -176,13 +161,13 @@ void add_member_commands(CLI::App& app, int* exit_code) {
     static std::vector<std::string> promote;
     static std::vector<std::string> leave;
     static int wait_seconds = 0;
-    auto* change = store_command(*member, exit_code, "change",
-                                 "Promote and remove several members in one atomic change.",
-                                 [] { return members_change(promote, leave, wait_seconds); });
-    change->add_option("--promote", promote, "Names or IDs of the learners to promote.")
+    auto* joint = store_command(*member, exit_code, "change",
+                                "Promote and remove several members in one atomic change.",
+                                [] { return members_change(promote, leave, wait_seconds); });
+    joint->add_option("--promote", promote, "Names or IDs of the learners to promote.")
         ->delimiter(',');
-    change->add_option("--remove", leave, "Names or IDs of the members to remove.")->delimiter(',');
-    change
+    joint->add_option("--remove", leave, "Names or IDs of the members to remove.")->delimiter(',');
+    joint
         ->add_option("--wait", wait_seconds,
                      "Maximum time to wait for the learners to catch up, in seconds.")
         ->check(CLI::Range(0, 86400));

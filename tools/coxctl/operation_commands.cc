@@ -66,8 +66,7 @@ void add_upgrade_command(CLI::App& app, int* exit_code, OperationFlags& given) {
         "--force", options.force,
         "Continue although a restart interrupts the quorum, or a partial upgrade has errors. With "
         "--kubernetes, continue despite old kubelets or invalid objects.");
-    sub->add_flag("--dry-run", options.dry_run,
-                  "Print the planned steps without changing anything.");
+    add_dry_run_flag(sub, &options.dry_run);
     add_timeout_option(sub, &options.timeout, "Time for each node to become healthy.");
 }
 
@@ -82,8 +81,7 @@ void add_addon_commands(CLI::App& app, int* exit_code, OperationFlags& given) {
             &given.directory);
         sub->add_option("names", options.names, "Add-ons: kube-proxy or coredns. Default: both.");
         sub->add_option("--image", options.image, "Image of the one named add-on, with its tag.");
-        sub->add_flag("--dry-run", options.dry_run,
-                      "Print the planned steps without changing anything.");
+        add_dry_run_flag(sub, &options.dry_run);
         return sub;
     };
     add("install", "Create the add-ons' objects that are missing.", install_addons)

@@ -11,6 +11,7 @@
 #include "hosts/backup/snapshot_objects.h"
 #include "hosts/doctor/doctor.h"
 #include "hosts/operations/recovery.h"
+#include "hosts/system/table.h"
 #include "tools/coxctl/host_commands.h"
 #include "tools/coxctl/store_client.h"
 
@@ -34,13 +35,14 @@ base::Status print_local_snapshots(const std::string& directory) {
         if (entry.path().extension() == ".db") files.insert(entry.path());
     if (ec && ec.value() != ENOENT) return base::errno_error(ec.value(), directory);
     boost::json::array list;
-    if (!as_json()) fmt::print("{:>12}  FILE\n", "BYTES");
+    Table table({"BYTES", "FILE"});
     for (const auto& file : files) {
         const auto bytes = std::filesystem::file_size(file, ec);
         if (ec) continue;  // it has just expired
         list.push_back({{"file", file.string()}, {"bytes", bytes}});
-        if (!as_json()) fmt::print("{:>12}  {}\n", bytes, file.string());
+        table.add(bytes, file.string());
     }
+    if (!as_json()) table.print();
     if (as_json()) print_json(boost::json::object{{"snapshots", std::move(list)}});
     return {};
 }
@@ -54,17 +56,17 @@ base::Status print_snapshots() {
     TRY(const S3Bucket bucket, open_snapshot_bucket(s3_flags, flags.host.directory));
     TRY(const auto objects, list_snapshots(bucket, ""));
     boost::json::array list;
-    if (!as_json()) fmt::print("{:<25} {:>12} {:>16}  URL\n", "UPLOADED", "BYTES", "REVISION");
+    Table table({"UPLOADED", "BYTES", "REVISION", "URL"});
     std::set<std::string> clusters;
     for (const auto& [name, bytes, modified] : objects) {
         clusters.insert(cluster_of(name));
         list.push_back({{"url", bucket.url(name)}, {"bytes", bytes}, {"uploaded", modified}});
         const std::int64_t revision = revision_of(name);
         if (revision != 0) list.back().as_object()["revision"] = revision;
-        if (!as_json())
-            fmt::print("{:<25} {:>12} {:>16}  {}\n", modified, bytes,
-                       revision != 0 ? std::to_string(revision) : "unknown", bucket.url(name));
+        table.add(modified, bytes, revision != 0 ? std::to_string(revision) : "unknown",
+                  bucket.url(name));
     }
+    if (!as_json()) table.print();
     clusters.erase("");
     if (clusters.size() > 1)
         fmt::print(stderr,
@@ -98,7 +100,7 @@ CLI::App* command(CLI::App& app, int* exit_code, const char* name, const char* h
 
 void add_force(CLI::App* sub) {
     sub->add_flag("--force", flags.force, "Proceed even if the cluster appears to have quorum, or this node lacks writes.");
-    sub->add_flag("--dry-run", flags.dry_run, "Print the planned steps without changing anything.");
+    add_dry_run_flag(sub, &flags.dry_run);
 }
 
 }  // namespace

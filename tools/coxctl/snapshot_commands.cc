@@ -6,6 +6,7 @@
 #include <boost/json.hpp>
 
 #include "hosts/operations/remote_snapshots.h"
+#include "hosts/system/table.h"
 #include "kvstore/admin/member_id.h"
 #include "kvstore/admin/snapshots.h"
 #include "kvstore/backup/snapshot_file.h"
@@ -29,10 +30,10 @@ void print(const kvstore::SnapshotSummary& s) {
                                        {"leases", s.leases},
                                        {"users", s.users},
                                        {"totalSize", s.bytes}});
-    fmt::print("{:<10} {:>12} {:>12} {:>10} {:>10} {:>8} {:>6} {:>14}\n", "HASH", "REVISION",
-               "COMPACTED", "KEYS", "VERSIONS", "LEASES", "USERS", "BYTES");
-    fmt::print("{:<10x} {:>12} {:>12} {:>10} {:>10} {:>8} {:>6} {:>14}\n", s.hash, s.revision,
-               s.compacted, s.keys, s.versions, s.leases, s.users, s.bytes);
+    Table table({"HASH", "REVISION", "COMPACTED", "KEYS", "VERSIONS", "LEASES", "USERS", "BYTES"});
+    table.add(fmt::format("{:x}", s.hash), s.revision, s.compacted, s.keys, s.versions, s.leases,
+              s.users, s.bytes);
+    table.print();
 }
 
 base::Status save(std::string path, S3Options s3) {

@@ -74,8 +74,7 @@ void add_standby_commands(CLI::App& app, int* exit_code) {
                      follow, directory);
     add_join_options(standby, &flags);
     add_host_options(standby, &flags.host);
-    standby->add_flag("--dry-run", flags.dry_run,
-                      "Print the planned steps without changing anything.");
+    add_dry_run_flag(standby, &flags.dry_run);
     host_command(*standby, exit_code, "status", "Show this standby's replication lag.", status,
                  directory);
     add_promote_command(*standby, exit_code);

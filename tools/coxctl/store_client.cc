@@ -10,9 +10,9 @@
 #include "base/duration.h"
 #include "base/log.h"
 #include "hosts/local/cluster.h"
+#include "hosts/node/host_store.h"
 #include "hosts/node/master_host.h"
 #include "hosts/system/network_probes.h"
-#include "kvstore/proto/rpc.pb.h"
 
 namespace tools {
 
@@ -130,7 +130,7 @@ base::Status log_in(Target* at, const std::string& user, const std::string& pass
         TRY(at->password, read_password("Password for " + user + ": ",
                                         "use --user name:password"));
     }
-    if (auto in = sign_in(at, call_timeout()); !in) return in.error().with_context("--user");
+    if (auto in = at->sign_in(); !in) return in.error().with_context("--user");
     return {};
 }
 
@@ -196,7 +196,7 @@ base::Result<Target> find_target() {
 
 base::Task<void> dial(base::Loop* loop, Target to, base::Millis timeout) {
     net::GrpcChannel channel(*loop, to.channel());
-    const auto stream = co_await channel.open("/etcdserverpb.Watch/Watch", timeout);
+    const auto stream = co_await channel.open(Rpc<etcdserverpb::WatchRequest>::kPath, timeout);
     if (!stream) co_return stream.error().with_context("--dial-timeout");
     co_return base::Status();
 }
@@ -247,9 +247,8 @@ bool has_named_target() {
 
 base::Result<Target> target_of(const Cluster& cluster) {
     Target out{.tls = cluster.admin_tls(), .timeout = call_timeout()};
-    for (const auto& m : cluster.members()) {
-        TRY(out.endpoints.emplace_back(), net::Endpoint::parse(cluster.member_url(m, "client")));
-    }
+    for (const auto& member : cluster.members())
+        out.endpoints.push_back(cluster.store(member).endpoints.front());
     return out;
 }
 
@@ -272,14 +271,11 @@ base::Result<Target> target() {
 base::Result<Target> every_member() {
     TRY(Target out, target());
     if (!common.targets_host) return out;
-    const auto list = call_at<etcdserverpb::MemberListResponse>(
-        out, "/etcdserverpb.Cluster/MemberList", etcdserverpb::MemberListRequest());
     std::vector<net::Endpoint> all;
-    if (list)
-        for (const auto& m : list->members())
-            if (m.clienturls_size() > 0) {
-                TRY(net::Endpoint endpoint, net::Endpoint::parse(m.clienturls(0)));
-                all.push_back(std::move(endpoint));
+    if (const auto list = known_members(out))
+        for (const ClusterNode& node : list->nodes)
+            if (!node.client_url.empty()) {
+                TRY(all.emplace_back(), net::Endpoint::parse(node.client_url));
             }
     if (!all.empty()) out.endpoints = std::move(all);
     return out;

@@ -65,10 +65,11 @@ struct EtcdctlFlags {
 };
 const EtcdctlFlags& etcdctl_flags();
 
-template <class Response, class Request>
-base::Result<Response> call(const char* path, const Request& request) {
-    TRY(const Target t, target());
-    return call_at<Response>(t, path, request);
+// Target::call() on target().
+template <class Request>
+base::Result<ResponseTo<Request>> call(const Request& request) {
+    TRY(const Target store, target());
+    return store.call(request);
 }
 
 // Leases go by their id in hexadecimal, as etcdctl shows them.

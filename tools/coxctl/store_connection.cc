@@ -19,12 +19,6 @@ net::GrpcChannelOptions channel_options(const Target& target) {
     return out;
 }
 
-// A watch has the error inside its cancel_reason.
-bool is_stale_token(const base::Error& error) {
-    return error.message.ends_with(kvstore::errors::invalid_auth_token().message) ||
-           error.message.ends_with(kvstore::errors::auth_old_revision().message);
-}
-
 bool is_transient(const base::Error& error) {
     using enum base::Code;
     return is_learners(error) || error.code == kUnavailable || error.code == kDeadlineExceeded ||
@@ -48,9 +42,7 @@ base::Task<pb::WatchResponse> StoreConnection::read_watch(
     std::shared_ptr<net::GrpcClientStream> stream) {
     CO_TRY(const auto message, co_await stream->read());
     if (!message) co_return base::unavailable("the member has ended the watch");
-    pb::WatchResponse response;
-    if (!response.ParseFromString(*message))
-        co_return undecodable_response(target_, "/etcdserverpb.Watch/Watch");
+    CO_TRY(auto response, target_.decode<pb::WatchRequest>(*message));
     if (response.compact_revision() > 0)
         co_return base::Error(base::Code::kOutOfRange,
                               fmt::format("has been compacted; the oldest available revision is {}",
@@ -66,9 +58,7 @@ base::Task<pb::LeaseKeepAliveResponse> StoreConnection::renew(std::int64_t lease
     pb::LeaseKeepAliveRequest request;
     request.set_id(lease);
     // A stream of one request and one response, which gives it a deadline.
-    CO_TRY(auto response,
-           co_await call<pb::LeaseKeepAliveResponse>("/etcdserverpb.Lease/LeaseKeepAlive",
-                                                     request.SerializeAsString(), timeout));
+    CO_TRY(auto response, co_await call(request, timeout));
     if (response.ttl() <= 0) co_return base::not_found(fmt::format("no such lease: {:x}", lease));
     co_return response;
 }
@@ -76,8 +66,7 @@ base::Task<pb::LeaseKeepAliveResponse> StoreConnection::renew(std::int64_t lease
 base::Task<void> StoreConnection::recover(base::Error error) {
     if (!is_closed_ && is_stale_token(error) && !target_.user.empty()) {
         const std::string stale = std::exchange(target_.token, "");
-        const auto login = co_await call<pb::AuthenticateResponse>(
-            kSignIn, target_.credentials().SerializeAsString(), target_.timeout);
+        const auto login = co_await call(target_.credentials(), target_.timeout);
         if (login) target_.token = login->token();
         if (login || kvstore::errors::is(login.error(), kvstore::errors::auth_not_enabled()))
             co_return base::Status();

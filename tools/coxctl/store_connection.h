@@ -7,7 +7,6 @@
 #include <string>
 
 #include "kvstore/admin/store_call.h"
-#include "kvstore/proto/rpc.pb.h"
 
 namespace tools {
 
@@ -16,13 +15,11 @@ class StoreConnection {
     StoreConnection(base::Loop& loop, Target target);
 
     // One unary call. It is not repeated.
-    template <class Response>
-    base::Task<Response> call(const char* path, std::string request, base::Millis timeout) {
-        CO_TRY(const std::string bytes,
-               co_await channel_.call(path, std::move(request), timeout, target_.metadata()));
-        Response response;
-        if (!response.ParseFromString(bytes)) co_return undecodable_response(target_, path);
-        co_return response;
+    template <class Request>
+    base::Task<ResponseTo<Request>> call(Request request, base::Millis timeout) {
+        const auto bytes = co_await channel_.call(Rpc<Request>::kPath, request.SerializeAsString(),
+                                                  timeout, target_.metadata());
+        co_return target_.decode<Request>(bytes);
     }
 
     // Opens a stream, and writes `request` to it. Fails if no member accepts a connection.

@@ -103,7 +103,7 @@ base::Status txn(const std::vector<std::string>& ifs, const std::vector<std::str
     for (const auto& text : elses) {
         TRY(*request.add_failure(), parse_op(text));
     }
-    TRY(auto response, call<pb::TxnResponse>("/etcdserverpb.KV/Txn", request));
+    TRY(auto response, call(request));
     json::array responses;
     for (const auto& r : response.responses()) {
         json::object out;

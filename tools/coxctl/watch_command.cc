@@ -106,7 +106,7 @@ base::Status run_for_events(const std::vector<std::string>& program,
 base::Task<void> follow_watch(StoreConnection* connection, KeyWatch* watch) {
     for (;;) {
         CO_TRY(watch->stream,
-               co_await connection->open("/etcdserverpb.Watch/Watch", watch->request()));
+               co_await connection->open(Rpc<etcdserverpb::WatchRequest>::kPath, watch->request()));
         auto response = co_await connection->read_watch(watch->stream);
         for (; response; response = co_await connection->read_watch(watch->stream)) {
             if (!response->created()) print_watch_response(*response);

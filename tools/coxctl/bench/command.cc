@@ -11,6 +11,7 @@
 
 #include "base/duration.h"
 #include "hosts/local/temporary_cluster.h"
+#include "hosts/node/host_store.h"
 #include "hosts/system/progress.h"
 #include "kvstore/proto/rpc.pb.h"
 #include "tools/coxctl/bench/report.h"
@@ -74,14 +75,12 @@ class Datastore {
   public:
     // Fails unless each endpoint responds, and all belong to one cluster. `name` may be empty.
     static base::Result<Datastore> connect(const Target& target, std::string name) {
-        std::optional<etcdserverpb::MemberListResponse> first;
+        std::optional<Membership> first;
         for (const net::Endpoint& endpoint : target.endpoints) {
-            auto list = call_at<etcdserverpb::MemberListResponse>(
-                target.only(endpoint), "/etcdserverpb.Cluster/MemberList",
-                etcdserverpb::MemberListRequest());
+            const auto list = known_members(target.only(endpoint));
             if (!list) return list.error().with_context(endpoint.to_string());
             if (!first) first = *list;
-            if (list->header().cluster_id() != first->header().cluster_id())
+            if (list->cluster_id != first->cluster_id)
                 return base::invalid_argument(
                     fmt::format("{0} and {1} belong to different clusters; to compare them, use "
                                 "--endpoints {0} "
@@ -90,7 +89,7 @@ class Datastore {
         }
         Datastore out(target);
         out.results_ = {.name = name.empty() ? target.endpoints[0].to_string() : std::move(name),
-                        .members = std::size_t(first->members_size()),
+                        .members = first->nodes.size(),
                         .has_tls = target.tls.has_value(),
                         .prefix = out.load_.prefix()};
         return out;

@@ -149,17 +149,17 @@ class Run {
             pb::RangeRequest get;
             get.set_key(key_of(std::int64_t(random_.below(plan_.written->keys))));
             get.set_serializable(options_.is_serializable);
-            return {"/etcdserverpb.KV/Range", get.SerializeAsString()};
+            return {Rpc<pb::RangeRequest>::kPath, get.SerializeAsString()};
         }
         if (options_.batch == 1) {
             pb::PutRequest put;
             fill_put(&put);
-            return {"/etcdserverpb.KV/Put", put.SerializeAsString()};
+            return {Rpc<pb::PutRequest>::kPath, put.SerializeAsString()};
         }
         pb::TxnRequest txn;
         while (txn.success_size() < operations)
             fill_put(txn.add_success()->mutable_request_put());
-        return {"/etcdserverpb.KV/Txn", txn.SerializeAsString()};
+        return {Rpc<pb::TxnRequest>::kPath, txn.SerializeAsString()};
     }
 
     // Like etcd's client, it sends each request to the next endpoint.
@@ -192,8 +192,9 @@ class Run {
     base::Awaitable<void> connect(net::GrpcChannel* channel, std::size_t watches) {
         pb::RangeRequest get;
         get.set_key(plan_.prefix);
-        const auto response = co_await channel->call(
-            "/etcdserverpb.KV/Range", get.SerializeAsString(), target_.timeout, target_.metadata());
+        const auto response =
+            co_await channel->call(Rpc<pb::RangeRequest>::kPath, get.SerializeAsString(),
+                                   target_.timeout, target_.metadata());
         if (!response) co_return fail(response.error(), *channel);
         uncreated_watches_ += std::int64_t(watches);
         if (watches > 0) watchers_.spawn("watcher", run_watcher(channel, watches));
@@ -206,7 +207,7 @@ class Run {
 
     // Returns only an error.
     base::Task<void> watch(net::GrpcChannel* channel, std::size_t watches) {
-        CO_TRY(const auto stream, co_await channel->open("/etcdserverpb.Watch/Watch",
+        CO_TRY(const auto stream, co_await channel->open(Rpc<pb::WatchRequest>::kPath,
                                                          target_.timeout, target_.metadata()));
         pb::WatchRequest request;
         request.mutable_create_request()->set_key(plan_.prefix);
@@ -272,9 +273,7 @@ std::int64_t most_timed_puts(const Target& target, int value_bytes) {
     constexpr std::int64_t kDefaultQuotaBytes = std::int64_t{2} << 30;  // etcd reports it since 3.6
     constexpr std::int64_t kBytesPerKey = 100;
     // With authentication, only root may get the status.
-    const auto status =
-        call_at<pb::StatusResponse>(target, "/etcdserverpb.Maintenance/Status", pb::StatusRequest())
-            .value_or(pb::StatusResponse());
+    const auto status = target.call(pb::StatusRequest()).value_or(pb::StatusResponse());
     const std::int64_t quota = status.dbsizequota() > 0 ? status.dbsizequota() : kDefaultQuotaBytes;
     const std::int64_t left =
         quota > status.dbsize() ? quota - status.dbsize() : kDefaultQuotaBytes;
@@ -296,7 +295,7 @@ base::Result<Measurement> Load::measure(Workload workload, int clients, const Op
     CHECK(workload != Workload::kGet || keys() > 0);
     CHECK(std::size_t(options.value_bytes) <= value_pool().size());
     // An earlier token may have expired.
-    if (!target_.user.empty()) TRY_VOID(sign_in(&target_, target_.timeout));
+    if (!target_.user.empty()) TRY_VOID(target_.sign_in());
     const std::int64_t most_puts = most_timed_puts(target_, options.value_bytes);
     return base::run_blocking<Measurement>([&](base::Loop& loop) {
         return measure_on(&loop,
@@ -308,7 +307,7 @@ base::Status Load::remove_keys() {
     // etcd serves no other write during a deletion, and takes seconds for 100,000 keys.
     constexpr std::int64_t kKeysPerSlice = 5000;
     if (keys() == 0) return {};
-    if (!target_.user.empty()) TRY_VOID(sign_in(&target_, target_.timeout));
+    if (!target_.user.empty()) TRY_VOID(target_.sign_in());
     const std::int64_t slices = keys() / kKeysPerSlice + 1;
     const auto bound = [&](std::int64_t slice) {
         return slice == slices ? kvstore::schema::prefix_end(prefix_)
@@ -318,8 +317,7 @@ base::Status Load::remove_keys() {
         pb::DeleteRangeRequest request;
         request.set_key(bound(slice));
         request.set_range_end(bound(slice + 1));
-        TRY_VOID(
-            call_at<pb::DeleteRangeResponse>(target_, "/etcdserverpb.KV/DeleteRange", request));
+        TRY_VOID(target_.call(request));
     }
     if (written_.has_unanswered_put)
         return base::unavailable("a put without a response may still be applied");

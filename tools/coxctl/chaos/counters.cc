@@ -6,6 +6,7 @@
 #include <charconv>
 
 #include "base/random.h"
+#include "hosts/node/host_api.h"
 
 namespace tools::chaos {
 namespace {
@@ -27,14 +28,10 @@ std::int64_t count_in(const Seen& seen) {
 Seen counter_in(const net::Response& response) {
     boost::system::error_code ec;
     const boost::json::value object = boost::json::parse(response.text(), ec);
-    const auto text_at = [&](const char* pointer) {
-        const boost::json::value* found = object.find_pointer(pointer, ec);
-        return found != nullptr && found->is_string() ? std::string(found->get_string()) : "";
-    };
-    return {
-        .found = true,
-        .value = text_at("/data/count"),
-        .mod_revision = std::strtoll(text_at("/metadata/resourceVersion").c_str(), nullptr, 10)};
+    return {.found = true,
+            .value = string_at(object, "/data/count"),
+            .mod_revision =
+                std::strtoll(string_at(object, "/metadata/resourceVersion").c_str(), nullptr, 10)};
 }
 
 // The request for a get, for a creation (kPut), or for an update of one resourceVersion (kCas).
