@@ -7,6 +7,7 @@
 #include "base/abandon.h"
 #include "base/activity.h"
 #include "base/clock.h"
+#include "base/conditions.h"
 #include "base/log.h"
 #include "base/quarantine.h"
 #include "client/object_cache.h"
@@ -128,21 +129,30 @@ base::Awaitable<void> Informer::stop() {
 }
 
 base::Awaitable<void> Informer::run() {
+    const std::string name = resource_.qualified();
+    base::Retry retry({options_.first_backoff, options_.max_backoff},
+                      base::ConditionType::kInformer, name);
     while (!tasks_.stopping()) {
         const bool listing = version_.empty();
         auto step = listing ? list_all() : watch_on();
         const auto result = co_await std::move(step);
-        if (tasks_.stopping()) co_return;
+        if (tasks_.stopping()) break;
+        // A list that succeeds does not end the back-off, because the watch may keep failing.
+        if (result) base::report_success(base::ConditionType::kInformer, name);
         if (result) continue;
         if (!can_resume_after(result.error())) version_.clear();
         if (!listing && is_expired(result.error())) continue;
-        backoff_ = std::clamp(backoff_ * 2, options_.first_backoff, options_.max_backoff);
+        if (backoff_ == base::Millis(0)) retry.start_over();  // an event has arrived
+        // The message may quote a conversion webhook's response.
+        backoff_ =
+            listing ? retry.failed(base::code_name(result.error().code)) : retry.next_pause();
         const bool stuck = listing && backoff_ == options_.max_backoff;
         base::log(stuck ? base::LogLevel::kWarn : base::LogLevel::kDebug, "informer",
                   "{} of {} failed: {}; retrying in {} ms", listing ? "list" : "watch",
-                  resource_.qualified(), result.error().to_string(), backoff_.count());
+                  name, result.error().to_string(), backoff_.count());
         (void)co_await base::sleep_for(backoff_);
     }
+    base::report_success(base::ConditionType::kInformer, name);
 }
 
 base::Task<void> Informer::list_all() {

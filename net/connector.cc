@@ -115,7 +115,7 @@ class Attempt final : public ConnectAttempt,
     void on_data(std::string_view) override {}
     void on_eof() override { fail("connection closed"); }
     void fill(std::string*) override {}
-    void on_end(const base::Error& why) override { fail(why.message); }
+    void on_end(const base::Error& why) override { fail(why.message, why.detail); }
 
   private:
     void start_timer(base::Millis timeout) {
@@ -164,14 +164,16 @@ class Attempt final : public ConnectAttempt,
         transport->start(shared_from_this());
     }
 
-    void fail(const std::string& why) {
+    void fail(const std::string& why, std::shared_ptr<const base::ErrorDetail> detail = nullptr) {
         auto done = std::move(done_);
         done_ = nullptr;
         release();
         if (done)
-            done(not_processed(base::unavailable(
+            done(not_processed(base::Error(
+                base::Code::kUnavailable,
                 fmt::format("cannot connect to {}: {}",
-                            endpoint_.port == 0 ? endpoint_.host : endpoint_.to_string(), why))));
+                            endpoint_.port == 0 ? endpoint_.host : endpoint_.to_string(), why),
+                std::move(detail))));
     }
 
     void release() {

@@ -5,6 +5,7 @@
 #include <charconv>
 #include <list>
 
+#include "base/conditions.h"
 #include "base/later.h"
 #include "base/random.h"
 #include "net/client_impl.h"
@@ -280,6 +281,7 @@ struct GrpcChannel::Impl : std::enable_shared_from_this<GrpcChannel::Impl> {
     Deadlines deadlines;
     base::Timer timer;
     base::Timer backoff;
+    base::Retry rounds{{options.backoff_min, options.backoff_max}};
     base::Random random;
     std::shared_ptr<TlsContext> tls;
     std::shared_ptr<H2ClientConnection> connection;
@@ -464,8 +466,8 @@ void GrpcChannel::Impl::endpoint_failed(const base::Error& error) {
     index = (index + 1) % options.endpoints.size();
     ++failures;
     if (failures % options.endpoints.size() != 0) return pump();
-    const std::size_t round = std::min<std::size_t>(failures / options.endpoints.size(), 10);
-    auto wait = std::min(options.backoff_min * (1 << (round - 1)), options.backoff_max);
+    if (failures == options.endpoints.size()) rounds.start_over();
+    auto wait = rounds.next_pause();
     wait = wait / 2 + base::Millis(random.below(static_cast<std::uint64_t>(wait.count() / 2 + 1)));
     backing_off = true;
     backoff.after(wait, [this] {

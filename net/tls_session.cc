@@ -8,6 +8,7 @@
 #include <ctime>
 
 #include "base/bytes.h"
+#include "net/call_failure.h"
 
 namespace net {
 namespace {
@@ -46,7 +47,17 @@ base::Error tls_error(std::string_view what) {
     const unsigned long code = ERR_get_error();
     ERR_clear_error();
     const char* reason = code ? ERR_reason_error_string(code) : nullptr;
-    return base::unavailable(fmt::format("{}: {}", what, reason ? reason : "TLS failed"));
+    const int why = ERR_GET_LIB(code) == ERR_LIB_SSL ? ERR_GET_REASON(code) : 0;
+    auto failure = std::make_shared<CallFailure>();
+    failure->requires_certificate = why == SSL_R_TLSV13_ALERT_CERTIFICATE_REQUIRED;
+    failure->rejected_certificate =
+        why == SSL_R_CERTIFICATE_VERIFY_FAILED || why == SSL_R_SSLV3_ALERT_BAD_CERTIFICATE ||
+        why == SSL_R_SSLV3_ALERT_CERTIFICATE_EXPIRED ||
+        why == SSL_R_SSLV3_ALERT_CERTIFICATE_REVOKED ||
+        why == SSL_R_SSLV3_ALERT_CERTIFICATE_UNKNOWN ||
+        why == SSL_R_SSLV3_ALERT_UNSUPPORTED_CERTIFICATE || why == SSL_R_TLSV1_ALERT_UNKNOWN_CA;
+    return {base::Code::kUnavailable, fmt::format("{}: {}", what, reason ? reason : "TLS failed"),
+            std::move(failure)};
 }
 
 PeerIdentity identity_of(X509* certificate) {

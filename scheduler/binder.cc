@@ -2,6 +2,7 @@
 
 #include "api/status.h"
 #include "api/util.h"
+#include "base/conditions.h"
 #include "base/log.h"
 
 namespace scheduler {
@@ -46,11 +47,11 @@ bool has_binding_conditions(const Binding& binding) {
 base::Task<void> wait_for_devices(Binding binding, const Objects* objects,
                                   std::function<base::Status()> check) {
     const auto began = api::wall_now();
-    for (base::Millis pause{10};; pause = std::min(pause * 2, base::Millis(1000))) {
+    for (base::Retry poll({base::Millis(10), base::Millis(1000)});;) {
         CO_TRY_VOID(check());
         CO_TRY(const bool is_ready, are_devices_ready(binding, *objects, began));
         if (is_ready) co_return base::Status();
-        CO_TRY_VOID(co_await base::sleep_for(pause));
+        CO_TRY_VOID(co_await base::sleep_for(poll.next_pause()));
     }
 }
 

@@ -7,6 +7,7 @@
 #include "api/codec/json.h"
 #include "api/status.h"
 #include "api/util.h"
+#include "base/conditions.h"
 #include "base/random.h"
 #include "scheduler/devices/extended_resources.h"
 #include "scheduler/read_back.h"
@@ -112,7 +113,8 @@ base::Task<void> ClaimWriter::create_reserved(PodPtr pod, DeviceGrant grant) {
     const auto created = co_await client_->create<ResourceClaim>(std::move(wanted));
     if (!created) co_return created.error().with_context("create claim for extended resources");
     grant.claim = *created;
-    for (base::Millis pause(1); !is_cached(*grant.claim); pause *= 2) {
+    for (base::Retry poll({.first = base::Millis(1)}); !is_cached(*grant.claim);) {
+        const base::Millis pause = poll.next_pause();
         if (pause > kLongestPause)
             co_return base::deadline_exceeded(fmt::format(
                 "claim {} did not reach the scheduler's cache", api::key_of(*grant.claim)));

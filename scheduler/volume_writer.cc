@@ -6,6 +6,7 @@
 
 #include "api/volume_binding.h"
 #include "base/clock.h"
+#include "base/conditions.h"
 
 namespace scheduler {
 
@@ -46,8 +47,8 @@ base::Task<void> VolumeWriter::wait(VolumePlan plan, std::string node,
                                     std::function<base::Status()> check) {
     constexpr base::Millis kLongestPause{1000};
     const auto began = base::steady_now();
-    for (base::Millis pause{10};; pause = std::min(pause * 2, kLongestPause)) {
-        CO_TRY_VOID(co_await base::sleep_for(pause));
+    for (base::Retry poll({base::Millis(10), kLongestPause});;) {
+        CO_TRY_VOID(co_await base::sleep_for(poll.next_pause()));
         CO_TRY_VOID(check());
         const auto* info = cluster_->node(node);
         if (info == nullptr)

@@ -45,6 +45,10 @@ base::Task<void> allocate_ip(Registry& registry, api::core::Service* service,
 base::Task<void> allocate_ports(Registry& registry, api::core::Service* service,
                                 Allocation* allocation);
 
+// Each begins or ends the standing condition of a range that is full. They read only the caches.
+void report_free_ips(Registry& registry);
+void report_free_node_ports(Registry& registry);
+
 Reserved ips_of(const api::core::Service& service);
 Reserved ports_of(const api::core::Service& service);
 

@@ -12,6 +12,7 @@
 #include "apiserver/admission/allocation.h"
 #include "apiserver/admission/service_range.h"
 #include "base/clock.h"
+#include "base/conditions.h"
 #include "base/random.h"
 #include "kinds/shared.h"
 
@@ -71,12 +72,32 @@ base::Task<void> allocate_any(Registry& registry, core::Service* service, std::s
             co_return base::Status();
         }
     }
+    report_free_ips(registry);
     co_return base::internal_error(
         fmt::format("failed to allocate a serviceIP for Service \"{}\": range is full",
                     service->metadata().name()));
 }
 
 }  // namespace
+
+void report_free_ips(Registry& registry) {
+    auto& taken = registry.caches().of(api::resource_of<api::networking::IPAddress>());
+    const auto is_full = [&](const api::AddressRange& range) {
+        const std::uint32_t room = api::room(range);
+        if (room > taken.objects().size()) return false;
+        for (std::uint32_t i = 0; i < room; ++i)
+            if (taken.find(ip_key(api::address_at(range, i))) == nullptr) return false;
+        return true;
+    };
+    for (const std::string family : {"IPv4", "IPv6"}) {
+        auto ranges = service_ranges(registry.caches(), registry.admission().service_ranges);
+        std::erase_if(ranges, [&](const auto& range) { return range.family() != family; });
+        if (!ranges.empty() && std::ranges::all_of(ranges, is_full))
+            base::report_failure(base::ConditionType::kServiceIps, family, "the range is full");
+        else
+            base::report_success(base::ConditionType::kServiceIps, family);
+    }
+}
 
 std::string ip_object(const core::Service& service, const std::string& ip) {
     api::networking::IPAddress object;

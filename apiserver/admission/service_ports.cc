@@ -10,6 +10,7 @@
 #include "apiserver/admission/allocation.h"
 #include "apiserver/admission/config.h"
 #include "apiserver/admission/service_index.h"
+#include "base/conditions.h"
 #include "base/random.h"
 #include "kinds/core/service_addresses.h"
 
@@ -57,6 +58,7 @@ base::Task<std::int32_t> take_any(Registry& registry, const core::Service* servi
                co_await reserve(registry, port_key(port), api::key_of(*service), allocation));
         if (got) co_return port;
     }
+    report_free_node_ports(registry);
     co_return base::internal_error(
         fmt::format("failed to allocate a nodePort for Service \"{}\": range is full",
                     service->metadata().name()));
@@ -116,6 +118,17 @@ base::Task<void> allocate_health_port(Registry& registry, core::Service* service
 }
 
 }  // namespace
+
+void report_free_node_ports(Registry& registry) {
+    const PortRange range = registry.admission().config->node_ports;
+    const auto& users = registry.admission().services().users();
+    // The first ports are given out last, so this usually ends at once.
+    for (std::int32_t port = std::max<std::int32_t>(range.first, 1); port <= range.last; ++port)
+        if (!users.contains(port_key(port)))
+            return base::report_success(base::ConditionType::kNodePorts);
+    base::report_failure(base::ConditionType::kNodePorts, "",
+                         fmt::format("the range {}-{} is full", range.first, range.last));
+}
 
 base::Task<void> allocate_ports(Registry& registry, core::Service* service,
                                 Allocation* allocation) {

@@ -120,6 +120,10 @@ base::Awaitable<void> repair_services(Registry& registry, const base::TaskGroup&
     while (!tasks.stopping()) {
         const bool is_ready = registry.caches().ready();
         const base::Millis pause{is_ready ? 5'000 : 100};
+        if (is_ready) {
+            report_free_ips(registry);
+            report_free_node_ports(registry);
+        }
         if (is_ready && (base::steady_now() >= due || lacks_ip_address(registry))) {
             const auto done = co_await repair.repair(base::steady_now());
             if (!done)

@@ -5,6 +5,7 @@
 #include <algorithm>
 
 #include "apiserver/admission/service_address.h"
+#include "apiserver/admission/webhook_failure.h"
 
 namespace apiserver {
 
@@ -114,8 +115,10 @@ base::Task<std::string> WebhookCalls::post(WebhookServer server, std::string bod
     }
     constexpr int kOk = 200;
     if (answer->status != kOk)
-        co_return base::internal_error(
-            fmt::format("the webhook returned HTTP {}: {:.2048}", answer->status, answer->text()));
+        co_return base::Error(
+            base::Code::kInternal,
+            fmt::format("the webhook returned HTTP {}: {:.2048}", answer->status, answer->text()),
+            std::make_shared<WebhookHttpStatus>(answer->status));
     co_return std::string(answer->text());
 }
 

@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <set>
 
 #include "api/codec/json.h"
 #include "api/patch/patch.h"
@@ -14,6 +15,7 @@
 #include "apiserver/admission/config.h"
 #include "apiserver/admission/seen_as.h"
 #include "apiserver/admission/static_manifests.h"
+#include "apiserver/admission/webhook_failure.h"
 #include "apiserver/audit/trail.h"
 #include "apiserver/flow/phase.h"
 #include "apiserver/tracing/tracer.h"
@@ -63,6 +65,22 @@ void audit_call(const Webhook& webhook, const Webhooks::Round* round, const json
 
 base::Error failed(const Webhook& webhook, const std::string& why) {
     return api::internal(fmt::format("failed calling webhook \"{}\": {}", webhook.name, why));
+}
+
+std::string condition_subject(const Webhook& webhook) {
+    return fmt::format("{} in the {} configuration {}", webhook.name,
+                       webhook.is_mutating ? "mutating" : "validating", webhook.configuration);
+}
+
+// Ends the conditions of the webhooks that are in `before` but not in `now`.
+void forget_removed(const std::vector<std::shared_ptr<const Webhook>>& before,
+                    const std::vector<std::shared_ptr<const Webhook>>& now) {
+    std::set<std::string> kept;
+    for (const auto& webhook : now)
+        kept.insert(condition_subject(*webhook));
+    for (const auto& webhook : before)
+        if (const std::string subject = condition_subject(*webhook); !kept.contains(subject))
+            base::report_success(base::ConditionType::kAdmissionWebhook, subject);
 }
 
 // The request's W3C trace context, unless its traceparent is malformed.
@@ -116,6 +134,7 @@ const std::vector<std::shared_ptr<const Webhook>>& Webhooks::current(List* list)
                    [](const auto& entry, const CachedPtr& read) { return entry.second == read; });
     const auto manifests = registry_.admission().static_objects();
     if (same && manifests == list->manifests) return list->webhooks;
+    const auto before = std::move(list->webhooks);
     *list = {.manifests = manifests};
     const auto add = [&](const api::Ptr<Configuration>& configuration, bool is_static) {
         for (const auto& entry : configuration->webhooks()) {
@@ -136,6 +155,7 @@ const std::vector<std::shared_ptr<const Webhook>>& Webhooks::current(List* list)
         list->read_from.push_back(object);
         add(api::as<Configuration>(object->object()), false);
     }
+    forget_removed(before, list->webhooks);
     return list->webhooks;
 }
 
@@ -276,9 +296,14 @@ base::Task<Verdict> Webhooks::call(std::shared_ptr<const Webhook> webhook, json:
     const base::Millis timeout = flow::within_deadline(webhook->timeout);
     const auto answer =
         co_await calls_.post(webhook->server, std::move(body), timeout, std::move(headers));
-    if (!answer)
-        co_return base::internal_error("failed to call webhook: " + answer.error().message);
-    co_return read_review(*answer, *webhook, uid);
+    auto verdict = answer
+                       ? read_review(*answer, *webhook, uid)
+                       : base::internal_error("failed to call webhook: " + answer.error().message);
+    // A client's short timeout is no fault of the webhook.
+    if (verdict || timeout == webhook->timeout || flow::check_deadline())
+        report_webhook_call(base::ConditionType::kAdmissionWebhook, condition_subject(*webhook),
+                            answer, verdict.has_value());
+    co_return verdict;
 }
 
 }  // namespace apiserver

@@ -4,6 +4,7 @@
 
 #include "api/status.h"
 #include "apiserver/config/config_file.h"
+#include "base/conditions.h"
 #include "base/file.h"
 #include "base/log.h"
 #include "base/metrics.h"
@@ -75,6 +76,7 @@ void Log::add(std::string line, const std::shared_ptr<Delivery>& delivery) {
 
 void Log::count(const base::Status& written) {
     counters().events.add();
+    base::report_attempt(base::ConditionType::kAuditLog, "", written);
     if (written) return;
     counters().errors.add();
     if (const auto lost = ++lost_; std::has_single_bit(lost))

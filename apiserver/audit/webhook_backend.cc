@@ -5,6 +5,7 @@
 #include "api/codec/server_json.h"
 #include "base/blocking.h"
 #include "base/clock.h"
+#include "base/conditions.h"
 #include "base/log.h"
 #include "base/metrics.h"
 
@@ -157,10 +158,16 @@ base::Awaitable<void> WebhookBackend::send_batch() {
 
 base::Awaitable<bool> WebhookBackend::post_events(std::string items, std::size_t events) {
     const auto body = net::share(std::move(items.insert(0, kEventListStart)) + "]}");
-    base::Millis pause = options_.initial_backoff;
-    for (int attempt = 1;; ++attempt, pause += pause / 2) {
+    base::Retry retry({.first = options_.initial_backoff, .growth_percent = 150},
+                      options_.mode == "batch" ? base::ConditionType::kAuditWebhook
+                                               : base::ConditionType::kBlockingAuditWebhook);
+    for (int attempt = 1;; ++attempt) {
         const auto sent = co_await client_->post(body, kBatchTimeout);
-        if (sent) co_return true;
+        if (sent) {
+            retry.succeeded();
+            co_return true;
+        }
+        const base::Millis pause = retry.failed(sent.error().message);
         // A batch that the webhook rejects must not hold up the others.
         if (attempt == kBatchAttempts || is_draining_ ||
             sent.error().code == base::Code::kInvalidArgument) {

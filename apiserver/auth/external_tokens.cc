@@ -8,6 +8,7 @@
 #include "api/util.h"
 #include "apiserver/auth/issuer_keys.h"
 #include "apiserver/on_api_loop.h"
+#include "base/conditions.h"
 #include "base/log.h"
 #include "base/sha256.h"
 
@@ -264,6 +265,7 @@ base::Task<Authenticated> ExternalTokens::review_token(std::string token,
     api::authentication::TokenReview review;
     const auto sent =
         co_await webhook_->review(std::move(type), std::move(spec), kTokenReviewTimeout, &review);
+    base::report_attempt(base::ConditionType::kAuthenticationWebhook, "", sent);
     if (!std::exchange(webhook_is_failing_, !sent) && !sent)
         LOG_WARN("apiserver", "cannot call the token webhook: {}", sent.error().message);
     if (!sent) co_return unauthenticated("cannot call the token webhook: " + sent.error().message);

@@ -4,6 +4,7 @@
 
 #include "api/proto/authorization_v1.pb.h"
 #include "apiserver/config/config_file.h"
+#include "base/conditions.h"
 #include "base/log.h"
 #include "base/metrics.h"
 #include "base/sha256.h"
@@ -122,6 +123,7 @@ base::Awaitable<AccessDecision> WebhookAuthorizer::authorize(const User& user,
                  "Number of SubjectAccessReviews sent to authorization webhooks.",
                  {{"name", options_.name}, {"result", sent ? "success" : "error"}})
         .add();
+    base::report_attempt(base::ConditionType::kAuthorizationWebhook, options_.name, sent);
     if (!std::exchange(is_failing_, !sent) && !sent)
         LOG_WARN("apiserver", "cannot call the authorization webhook {}: {}", options_.name,
                  sent.error().message);

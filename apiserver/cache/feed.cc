@@ -7,6 +7,7 @@
 #include "apiserver/cache/stored_object.h"
 #include "base/activity.h"
 #include "base/clock.h"
+#include "base/conditions.h"
 #include "base/log.h"
 #include "client/batch.h"
 #include "kvstore/mvcc/record.h"
@@ -60,12 +61,14 @@ ObjectCache& CacheSet::staged(const ObjectCache& cache) {
 }
 
 base::Awaitable<void> CacheSet::feed() {
-    auto pause = kRetryMin;
+    base::Retry retry({kRetryMin, kRetryMax}, base::ConditionType::kWatchCache);
     while (!tasks_.stopping()) {
         const auto began = base::steady_now();
         auto ended = co_await load_and_watch();
         if (tasks_.stopping()) co_return;
         staged_.clear();
+        if (base::steady_now() - began > kRetryMax) retry.start_over();
+        const base::Millis pause = ended ? retry.next_pause() : retry.failed(ended.error().message);
         if (lacks_encryption_key(ended)) {
             LOG_ERROR("apiserver", "refusing to start the API server: {}", ended.error().message);
             if (auto slept = co_await base::sleep_for(kRetryEncrypted); !slept) co_return;
@@ -74,9 +77,7 @@ base::Awaitable<void> CacheSet::feed() {
         if (!ended)
             LOG_WARN("apiserver", "the datastore watch ended; reloading the caches: {}",
                      ended.error().message);
-        if (base::steady_now() - began > kRetryMax) pause = kRetryMin;
         if (auto slept = co_await base::sleep_for(pause); !slept) co_return;
-        pause = std::min(pause * 2, kRetryMax);
     }
 }
 
@@ -122,7 +123,8 @@ base::Task<void> CacheSet::load_events(std::int64_t at) {
 
 base::Task<void> CacheSet::load_events_late(std::int64_t at) {
     ObjectCache& events = cache_at(kEvents);
-    for (auto pause = kRetryMin;; pause = std::min(pause * 2, kRetryMax)) {
+    base::Retry retry({kRetryMin, kRetryMax}, base::ConditionType::kWatchCache, "Events");
+    for (;;) {
         const base::Status loaded = co_await load_events(at);
         if (watch_has_ended_) co_return base::Status();
         if (loaded) break;
@@ -134,7 +136,7 @@ base::Task<void> CacheSet::load_events_late(std::int64_t at) {
         // An election or a compaction must not end the watches of all other resources.
         LOG_WARN("apiserver", "cannot load the Events into the watch cache; retrying: {}",
                  loaded.error().message);
-        CO_TRY_VOID(co_await base::sleep_for(pause));
+        CO_TRY_VOID(co_await base::sleep_for(retry.failed(loaded.error().message)));
         if (watch_has_ended_) co_return base::Status();
         at = revision_;
         late_changes_.clear();
@@ -142,6 +144,7 @@ base::Task<void> CacheSet::load_events_late(std::int64_t at) {
         events.set_loading(true);
         events.loaded(at);
     }
+    retry.succeeded();
     for (const auto& change : std::exchange(late_changes_, {}))
         events.apply(*change);
     events.set_loading(false);
@@ -274,6 +277,7 @@ base::Task<void> CacheSet::load_and_watch() {
         cache->assign(staged(*cache).assign({}));
     staged_.clear();
     become_ready(at);
+    base::report_success(base::ConditionType::kWatchCache);
     attach_followers();
     if (cache_at(kEvents).check_loaded()) co_return co_await follow();
     std::vector<base::Task<void>> both;

@@ -1,6 +1,7 @@
 #include "apiserver/config/config_file.h"
 
 #include "api/codec/yaml.h"
+#include "base/conditions.h"
 #include "base/file.h"
 #include "base/log.h"
 #include "base/metrics.h"
@@ -93,10 +94,13 @@ void ReloadedFile::report(const base::Status& applied) const {
                {{"flag", flag_}})
         .set(applied ? 1 : 0);
     if (!applied) {
+        // The error may quote the file.
+        base::report_failure(base::ConditionType::kReload, flag_, "");
         LOG_ERROR("apiserver", "cannot reload {} {}; keeping the previous configuration: {}", flag_,
                   path_, applied.error().message);
         return;
     }
+    base::report_success(base::ConditionType::kReload, flag_);
     LOG_INFO("apiserver", "loaded {} {}", flag_, path_);
     metrics_.set_current(last_tried_);
     if (!read_) warn_of_extra_documents(path_, last_tried_);

@@ -5,6 +5,7 @@
 #include <algorithm>
 
 #include "api/codec/json.h"
+#include "apiserver/admission/webhook_failure.h"
 #include "base/guarded.h"
 #include "base/random.h"
 #include "kinds/kind_rules.h"
@@ -43,11 +44,14 @@ base::Task<std::vector<api::ObjectPtr>> Converter::ask(std::vector<Versioned> ob
     const net::Headers headers;
     const auto answer = co_await calls_.post(WebhookServer::from(webhook.clientconfig()),
                                              std::move(request), kPatience, headers);
-    if (!answer)
-        co_return base::internal_error(
-            "conversion webhook for " + objects.front().resource->api_version() +
-            ", Kind=" + std::string(to.kind) + " failed: " + answer.error().message);
-    co_return converted_objects(*answer, objects, to, review, uid);
+    auto converted =
+        answer ? converted_objects(*answer, objects, to, review, uid)
+               : base::internal_error("conversion webhook for " +
+                                      objects.front().resource->api_version() + ", Kind=" +
+                                      std::string(to.kind) + " failed: " + answer.error().message);
+    report_webhook_call(base::ConditionType::kConversionWebhook, to.qualified(), answer,
+                        converted.has_value());
+    co_return converted;
 }
 
 base::Task<api::ObjectPtr> Converter::convert(api::ObjectPtr object, const api::ResourceInfo& from,

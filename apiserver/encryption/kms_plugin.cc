@@ -11,6 +11,7 @@
 #include "apiserver/encryption/messages.pb.h"
 #include "base/bytes.h"
 #include "base/clock.h"
+#include "base/conditions.h"
 #include "base/log.h"
 #include "base/metrics.h"
 #include "base/random.h"
@@ -205,7 +206,8 @@ base::Task<std::string> KmsPlugin::encrypt(std::string context, std::string plai
 base::Task<std::string> KmsPlugin::decrypt_key(std::string request) {
     constexpr base::Millis kRetryFor{250};
     const auto deadline = base::steady_now() + kRetryFor;
-    for (base::Millis pause{20};; pause *= 2) {
+    for (base::Retry retry({.first = base::Millis(20)});;) {
+        const base::Millis pause = retry.next_pause();
         const auto response = co_await call<messages::DecryptResponse>("Decrypt", request);
         if (response || is_decrypt_failing_ || base::steady_now() + pause > deadline) {
             is_decrypt_failing_ = !response;

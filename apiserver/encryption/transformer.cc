@@ -5,6 +5,7 @@
 #include "apiserver/config/config_file.h"
 #include "apiserver/encryption/readability.h"
 #include "base/check.h"
+#include "base/conditions.h"
 #include "base/file.h"
 #include "base/log.h"
 
@@ -109,8 +110,11 @@ base::Task<bool> Transformer::reload() {
 }
 
 base::Awaitable<void> Transformer::reload_for(const std::vector<Transformer*>* workers) {
+    constexpr const char* kFlag = "--encryption-provider-config";
     const auto changed = co_await reload();
     if (!changed) {
+        // The error may quote the file.
+        base::report_failure(base::ConditionType::kReload, kFlag, "");
         encryption_reloads().count_reload(false);
         if (std::exchange(reload_error_, changed.error().message) != changed.error().message)
             LOG_ERROR("encryption", "cannot reload {}; the previous configuration stays in use: {}",
@@ -118,6 +122,7 @@ base::Awaitable<void> Transformer::reload_for(const std::vector<Transformer*>* w
         co_return;
     }
     reload_error_.clear();
+    base::report_success(base::ConditionType::kReload, kFlag);
     if (!*changed) co_return;
     for (Transformer* worker : *workers)
         worker->loop_.post([worker, text = file_.text, deks = file_.deks] {
@@ -149,9 +154,11 @@ base::Awaitable<void> Transformer::run(std::vector<Transformer*> workers) {
 
 void Transformer::update_health() {
     std::string errors;
-    for (const auto& [name, plugin] : file_.plugins)
+    for (const auto& [name, plugin] : file_.plugins) {
+        base::report_attempt(base::ConditionType::kKmsPlugin, name, plugin->health());
         if (!plugin->health())
             errors += (errors.empty() ? "" : "; ") + plugin->health().error().message;
+    }
     *kms_errors_.lock() = std::move(errors);
 }
 

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "base/cgroup.h"
+#include "base/conditions.h"
 #include "base/log.h"
 #include "base/memory.h"
 #include "base/metrics.h"
@@ -110,6 +111,11 @@ void MemoryBudget::tick() {
     }
     used.set(static_cast<std::int64_t>(used_.load()));
     stored.set(is_full_of_stored_objects() ? 1 : 0);
+    if (is_full_of_stored_objects())
+        base::report_failure(base::ConditionType::kMemory, "",
+                             fmt::format("{} of {} MiB are in use", used_ >> 20, limit_ >> 20));
+    else
+        base::report_success(base::ConditionType::kMemory);
     const std::lock_guard lock(growth_mutex_);
     for (auto it = shed_tenants_.begin(); it != shed_tenants_.end();)
         it = --it->second == 0 ? shed_tenants_.erase(it) : std::next(it);

@@ -6,6 +6,7 @@
 #include "api/codec/json.h"
 #include "api/release.h"
 #include "api/status.h"
+#include "base/conditions.h"
 #include "base/log.h"
 #include "client/diagnostics/scrape.h"
 #include "net/pki.h"
@@ -35,6 +36,7 @@ ComponentServer::ComponentServer(base::Loop& loop, std::string component, Servin
       metrics_(base::component_metrics()),
       retry_(loop) {
     base::add_process_metrics(&metrics_);
+    base::add_condition_metrics(&metrics_);
     add_build_info(kKubernetesVersion, &metrics_);
     if (options_.port != 0) listen();
 }
@@ -54,6 +56,7 @@ void ComponentServer::listen() {
     http_ = std::make_unique<net::Server>(loop_, std::move(options), std::move(handlers));
     const std::string address = net::Endpoint{options_.bind_address, options_.port}.to_string();
     const auto port = http_->listen();
+    base::report_attempt(base::ConditionType::kPort, address, port);
     if (port) {
         LOG_INFO(component_, "serving health and metrics on {}://{}", tls_ ? "https" : "http",
                  address);

@@ -15,6 +15,7 @@
 #include "base/clock.h"
 #include "base/log_format.h"
 #include "base/version.h"
+#include "client/diagnostics/status_json.h"
 
 namespace api {
 namespace {
@@ -82,6 +83,18 @@ DiagnosticPage negotiate_z_page(ZPage page, std::string_view accept) {
     return {406,
             fmt::format("accept text/plain, or application/json;g=config.k8s.io;v=v1beta1;as={}\n",
                         page.kind)};
+}
+
+std::string status_lines(const base::ProcessStatus& status) {
+    std::string out = fmt::format("Coxswain release: {}\n", status.release);
+    if (status.member)
+        out += fmt::format("Member lacks log entries: {}\nMember lacks its database: {}\n",
+                           status.member->lacks_log, status.member->lacks_database);
+    if (status.keyring) out += fmt::format("Keyring serial: {}\n", status.keyring->serial);
+    out += fmt::format("Standing conditions: {}\n", status.conditions.size());
+    for (const base::Condition& condition : status.conditions)
+        out += fmt::format("  {}: {}\n", condition.type, condition.text());
+    return out;
 }
 
 }  // namespace
@@ -177,19 +190,21 @@ DiagnosticPage statusz_page(std::string_view component, std::string_view accept)
     const std::string emulated = emulated_release().text();
     const std::vector<std::string> paths{"/flagz",  "/healthz", "/livez",  "/metrics",
                                          "/readyz", "/statusz", "/version"};
+    const base::ProcessStatus status = base::process_status();
     return negotiate_z_page(
         {component,
          "Statusz",
          fmt::format("Started: {}\nUp: {} hr {:02} min {:02} sec\nGo version: {}\n"
-                     "Binary version: {}\nEmulation version: {}\nPaths: {}\n",
+                     "Binary version: {}\nEmulation version: {}\nPaths: {}\n{}",
                      started, uptime / 3600, uptime / 60 % 60, uptime % 60, info["goVersion"],
-                     binary, emulated, fmt::join(paths, " ")),
+                     binary, emulated, fmt::join(paths, " "), status_lines(status)),
          {{"startTime", started},
           {"uptimeSeconds", uptime},
           {"goVersion", info["goVersion"]},
           {"binaryVersion", binary},
           {"emulationVersion", emulated},
-          {"paths", boost::json::value_from(paths)}}},
+          {"paths", boost::json::value_from(paths)},
+          {"coxswain", status_json(status)}}},
         accept);
 }
 

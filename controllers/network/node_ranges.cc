@@ -1,6 +1,7 @@
 #include "controllers/network/node_ranges.h"
 
 #include <map>
+#include <set>
 
 #include <fmt/format.h>
 
@@ -9,6 +10,7 @@
 
 #include "api/proto/core_v1_node.pb.h"
 #include "api/status.h"
+#include "base/conditions.h"
 
 namespace controllers {
 namespace {
@@ -27,9 +29,11 @@ class NodeRanges final : public api::Controller {
         // Before the first one is given, all nodes that are there have been seen.
         const auto track = [this](const api::ObjectPtr& before, const api::ObjectPtr& now) {
             const auto& node = api::as<Node>(now != nullptr ? *now : *before);
-            if (now == nullptr || !node.spec().podcidrs().empty())
+            if (now == nullptr || !node.spec().podcidrs().empty()) {
+                end_wait(node.metadata().name());
                 if (const auto reserved = reserved_.extract(node.metadata().name()))
                     give_back(reserved.mapped());
+            }
             for (const auto& range : node.spec().podcidrs())
                 for (auto& each : blocks_)
                     now != nullptr ? each.take(range) : each.free(range);
@@ -39,6 +43,8 @@ class NodeRanges final : public api::Controller {
         nodes_.on_change(track);
         nodes_.on_quarantined(track);  // its CIDRs must not go to another node
     }
+    // The next leader reports for itself.
+    ~NodeRanges() override { base::report_success(base::ConditionType::kPodCidrs); }
 
   private:
     base::Task<void> reconcile(std::string key) override {
@@ -69,12 +75,19 @@ class NodeRanges final : public api::Controller {
             if (!range) {
                 give_back(ranges);
                 tell(node, "CIDRNotAvailable");
+                waiting_.insert(node.metadata().name());
+                base::report_failure(base::ConditionType::kPodCidrs, "", "--cluster-cidr is full");
                 return base::unavailable("no free pod CIDR is left in --cluster-cidr");
             }
             ranges.push_back(std::move(*range));
         }
         reserved_[node.metadata().name()] = ranges;
         return ranges;
+    }
+
+    void end_wait(const std::string& node) {
+        if (waiting_.erase(node) > 0 && waiting_.empty())
+            base::report_success(base::ConditionType::kPodCidrs);
     }
 
     void give_back(const std::vector<std::string>& ranges) {
@@ -92,6 +105,7 @@ class NodeRanges final : public api::Controller {
     api::Informer& nodes_;
     std::vector<AddressBlocks> blocks_;
     std::map<std::string, std::vector<std::string>> reserved_;  // by node, one for each of blocks_
+    std::set<std::string> waiting_;  // the nodes for which no CIDR was free
 };
 
 constexpr const char* kTtl = "node.alpha.kubernetes.io/ttl";

@@ -13,6 +13,7 @@
 #include <set>
 
 #include "base/bytes.h"
+#include "base/conditions.h"
 #include "base/file.h"
 #include "base/guarded.h"
 #include "base/metrics.h"
@@ -162,9 +163,10 @@ DiskReport disk_report(const std::string& path) {
 BackupReport backup_report(const RunningNode& node) {
     using hosts::Clock;
     const auto upload_error = node.options.upload_error();
-    BackupReport out{.save_error = node.options.save_error(),
-                     .upload_error = upload_error.value_or(""),
+    BackupReport out{.upload_error = upload_error.value_or(""),
                      .is_bucket_unchecked = !upload_error};
+    for (const base::Condition& condition : base::standing_conditions())
+        if (condition.is(base::ConditionType::kSnapshot)) out.save_error = condition.error;
     auto last = static_cast<std::time_t>(base::process_start_time());
     const auto files =
         kvstore::SnapshotSeries({node.options.snapshot_dir, node.host.name()}).files();

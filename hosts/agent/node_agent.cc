@@ -5,6 +5,7 @@
 
 #include "base/abandon.h"
 #include "base/bytes.h"
+#include "base/conditions.h"
 #include "base/file.h"
 #include "base/log.h"
 #include "base/random.h"
@@ -157,9 +158,9 @@ class Agent final : public NodeAgent {
         with_lock.set_key(keyring.key());
         with_lock.set_range_end(std::string(kLockKey) + '\0');
         // Doubles while there is more to do, so that a start is fast and a long wait is cheap.
-        for (base::Millis pause{10}; !tasks_.stopping();
-             pause = std::min(2 * pause,
-                              base::Millis(may_serve() || node_.host.is_standby() ? 1000 : 100))) {
+        for (base::Retry poll({.first = base::Millis(10)}); !tasks_.stopping();) {
+            const base::Millis pause =
+                poll.next_pause(base::Millis(may_serve() || node_.host.is_standby() ? 1000 : 100));
             const auto found = co_await read_current(with_lock);
             auto start = [&](base::UniqueFunction<void(bool)> resolve) {
                 if (!found) return resolve(false);
@@ -201,6 +202,7 @@ class Agent final : public NodeAgent {
         if (!is_reconciling_.exchange(true))
             pool(Queue::kSlow).submit([this, now] {
                 const auto done = reconcile_derived_objects(node_.host);
+                base::report_attempt(base::ConditionType::kDerivedObjects, "", done);
                 if (!done && ++failures_ == kQuickAttempts)
                     LOG_WARN("config", "cannot update the derived ConfigMaps: {}",
                              done.error().message);

@@ -22,8 +22,6 @@ class NodeAgent {
         std::function<std::optional<std::chrono::system_clock::time_point>(
             std::chrono::system_clock::time_point)>
             next_snapshot;
-        // Why the last scheduled snapshot failed, or "". Any thread.
-        std::function<std::string()> save_error;
         // As SnapshotUploader::error().
         std::function<std::optional<std::string>()> upload_error;
         std::shared_ptr<kvstore::Client> store;  // of the loop

@@ -7,6 +7,7 @@
 #include "hosts/node/host_api.h"
 #include "hosts/system/http_call.h"
 #include "hosts/worker/pod_tunnel.h"
+#include "net/call_failure.h"
 #include "net/https_proxy.h"
 
 namespace tools {
@@ -20,8 +21,7 @@ base::Status probe_server(const ServerProbe& probe, const Config& config, base::
                                     probe.server_name.empty() ? proxy : pod_tunnel_proxy(config));
     if (probe.issuer.empty()) {
         // That alert comes from a server that we have verified.
-        if (response || response.error().message.find("certificate required") != std::string::npos)
-            return {};
+        if (response || net::call_failure(response.error()).requires_certificate) return {};
         return response.error();
     }
     if (!response) return response.error();

@@ -8,6 +8,7 @@
 
 #include "base/blocking.h"
 #include "base/bytes.h"
+#include "base/conditions.h"
 #include "base/file.h"
 #include "base/random.h"
 #include "hosts/system/retry.h"
@@ -162,6 +163,7 @@ base::Result<net::Response> S3Bucket::send(S3Request request) const {
                               .max_response_bytes = 2 * kPartBytes};
     client.proxy = proxy_;
     if (uses_tls_) client.tls.emplace().ca.file = options_.ca_file;
+    base::Retry retry({.first = base::Millis(128 + std::uint8_t(base::random_bytes(1)[0]) / 2)});
     for (int attempt = 1;; ++attempt) {
         TRY(const S3Credentials credentials, read_s3_credentials(options_.credentials_file));
         auto response = base::run_blocking<net::Response>([&](base::Loop& loop) {
@@ -171,9 +173,8 @@ base::Result<net::Response> S3Bucket::send(S3Request request) const {
         });
         const base::Status status = response ? s3_status(request, *response) : response.error();
         if (status) return response;
-        const base::Millis backoff((64 + std::uint8_t(base::random_bytes(1)[0]) / 4) << attempt);
         if (status.error().code == base::Code::kFailedPrecondition || attempt == kS3Attempts ||
-            !sleep_unless_stopped(backoff, stop_))
+            !sleep_unless_stopped(retry.next_pause(), stop_))
             return status.error().with_context(what);
     }
 }

@@ -4,6 +4,7 @@
 
 #include <filesystem>
 
+#include "base/conditions.h"
 #include "base/log.h"
 #include "base/metrics.h"
 #include "base/thread.h"
@@ -28,7 +29,8 @@ void SnapshotUploader::run(const std::stop_token& stop) {
     auto& failing = base::metrics().gauge(
         "coxswain_snapshot_upload_failing",
         "1 if the last attempt to upload a snapshot to S3 failed, otherwise 0.");
-    constexpr base::Millis kPoll{1000}, kMaxBackoff{300'000};
+    constexpr base::Millis kPoll{1000};
+    base::Retry retry({kPoll, std::chrono::minutes(5)}, base::ConditionType::kUpload);
     // The bucket is checked first, because a large upload may take longer than a rollout waits.
     std::optional<std::string> uploaded;
     base::SteadyTime checked;
@@ -46,12 +48,14 @@ void SnapshotUploader::run(const std::stop_token& stop) {
         failing.set(done ? 0 : 1);
         error_ = std::make_shared<std::string>(done ? "" : done.error().message);
         checked_ = request;
-        pause = done ? kPoll : std::clamp(2 * pause, kPoll, kMaxBackoff);
-        if (done)
-            uploaded = newest;
-        else
+        pause = done ? kPoll : retry.failed(done.error().message);
+        if (!done) {
             LOG_ERROR("store", "cannot upload snapshots: {}; retrying in {} s",
                       done.error().message, pause.count() / 1000);
+            continue;
+        }
+        retry.succeeded();
+        uploaded = newest;
     }
 }
 

@@ -254,9 +254,13 @@ base::Result<EndpointUse> ApiProber::endpoint(const std::string& kubeconfig,
                              admin.client.tls.value_or(net::ClientTls())},
                             deadline};
     const std::string& url = outside.server.url;
-    const auto read = outside.call("GET", "/api/v1/namespaces/kube-system");
-    EndpointUse out{url, !read && read.error().message.find("is forbidden") != std::string::npos};
-    if (!read && !out.is_forbidden) return read.error().with_context(url);
+    const auto read =
+        http_call(url + "/api/v1/namespaces/kube-system", outside.server.tls, time_left());
+    if (!read) return read.error().with_context(url);
+    EndpointUse out{url, read->status == 403};
+    if (read->status != 200 && !out.is_forbidden)
+        return base::unavailable(
+            fmt::format("{}: HTTP status {}, {:.300}", url, read->status, read->text()));
     // Even a random choice misses a backend in fewer than one of a million runs.
     for (std::size_t tries = 15 * nodes.size(); tries > 0 && !nodes.empty(); --tries) {
         const auto response =

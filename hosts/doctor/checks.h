@@ -7,13 +7,21 @@
 
 namespace tools {
 
+// What is skipped while no API server is ready.
+inline constexpr const char* kApiChecks =
+    "the API's endpoint and extensions, the controllers, the scheduler and the Nodes";
+
 struct Checks {
     static constexpr bool kError = true, kWarning = false;
 
     const Facts& facts;
     Diagnosis& out;
+    // What differs in the cures of a local cluster.
+    std::string kubectl = "kubectl";
+    std::string coxctl_flags;  // begins with a space
+    std::string role_cure = read_log("each node", "supervisor");
 
-    void add(bool is_error, const char* check, std::string subject, const std::string& problem,
+    void add(bool is_error, Check check, std::string subject, const std::string& problem,
              std::string cure) const {
         out.findings.push_back(
             {is_error, check, std::move(subject), problem + ".", std::move(cure)});
@@ -22,21 +30,24 @@ struct Checks {
     // `line` is a worker's own report: the problem, and perhaps its cure in further sentences.
     void add_worker_problem(const std::vector<std::string>& nodes, const std::string& line) const {
         const std::size_t end = line.find(". ");
-        add(kWarning, "worker", nodes.front(),
+        add(kWarning, Check::kWorker, nodes.front(),
             fmt::format("On {}{}: {}", nodes.front(),
                         nodes.size() > 1 ? fmt::format(" and {} more", nodes.size() - 1) : "",
                         line.substr(0, end)),
             end == line.npos ? "Run journalctl -u coxswain-worker there." : line.substr(end + 2));
     }
 
+    // Adds each standing condition of a node, whatever its type.
+    void add_conditions(const std::string& name, const base::ProcessStatus& process) const;
+
     // Whether the fact is known, with a finding if it was sought in vain.
     template <class T>
-    bool has(const Fact<T>& fact, const std::string& what) const {
+    bool has(const Fact<T>& fact, const std::string& what, Check check = Check::kUnchecked) const {
         if (fact.failed())
-            add(kWarning, "unchecked", what, "Cannot check " + what + ": " + fact.error(),
+            add(kWarning, check, what, "Cannot check " + what + ": " + fact.error(),
                 fact.failed(base::Code::kDeadlineExceeded)
-                    ? "Run coxctl doctor --timeout 60s."
-                    : "Remove that cause, and run coxctl doctor again.");
+                    ? "Run coxctl doctor" + coxctl_flags + " --timeout 60s."
+                    : "Remove that cause, and run coxctl doctor" + coxctl_flags + " again.");
         return bool(fact);
     }
 

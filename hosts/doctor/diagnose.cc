@@ -33,13 +33,13 @@ bool is_cut_off(const MemberFacts& from, const MemberFacts& to) {
 }
 
 bool is_running(const MemberFacts& m) {
-    return m.metrics || (m.ports && std::ranges::any_of(*m.ports, [](auto& port) {
+    return m.process || (m.ports && std::ranges::any_of(*m.ports, [](auto& port) {
                              return is_reachable(port.second);
                          }));
 }
 
 bool runs_with_data(const MemberFacts& m) {
-    return m.metrics ? member_repair(*m.metrics).empty() : is_running(m);
+    return m.process ? member_repair(*m.process).empty() : is_running(m);
 }
 
 bool awaits_restore_of(const MemberFacts& m, const MemberFacts& other) {
@@ -60,13 +60,13 @@ struct MemberChecks : Checks {
 
     void run() {
         if (facts.is_removed)
-            add(kError, "removed", "", "This node was removed from the cluster",
+            add(kError, Check::kRemoved, "", "This node was removed from the cluster",
                 "Run coxctl leave --force here. It can then join again.");
         check_loss();
         for (const MemberFacts& m : facts.members)
-            if (!is_stopped(m)) m.metrics ? check_links_to(m) : check_silent(m);
+            if (!is_stopped(m)) m.process ? check_links_to(m) : check_silent(m);
         for (const MemberFacts& m : facts.members) {
-            if (!m.metrics) continue;
+            if (!m.process) continue;
             check_serves(m);
             if (has(m.status, "the datastore of " + m.name)) check_datastore(m.name, *m.status);
         }
@@ -91,14 +91,14 @@ struct MemberChecks : Checks {
             look("this host", m.ports);
         }
         if (!lossy.empty())
-            add(kWarning, "loss", "",
+            add(kWarning, Check::kLoss, "",
                 fmt::format("The network loses packets {}", fmt::join(lossy, ", ")), kLossCure);
     }
 
     void check_silent(const MemberFacts& m) const {
         if (m.node.client_url.empty())
             return add(
-                kError, "member", m.name,
+                kError, Check::kMember, m.name,
                 fmt::format("The member at {} was added, but has never started", m.node.peer_url),
                 fmt::format("Run coxctl start there, or coxctl member remove {} here. Ignore this "
                             "while that host is joining.",
@@ -120,7 +120,7 @@ struct MemberChecks : Checks {
                 m.name, m.api, m.client);
         else if (is_running(m) && !is_reachable(port_state(m.ports, m.client)))
             cure = fmt::format("It is running. Allow TCP to {} from this host.", m.client);
-        else if (is_running(m) && m.metrics.error().find("certificate") != std::string::npos)
+        else if (is_running(m) && m.process.cause().rejected_certificate)
             cure = fmt::format(
                 "It is running, with other CAs or a wrong clock. Run coxctl doctor on {}.", m.name);
         else if (is_running(m) && !lossy.empty())
@@ -131,15 +131,15 @@ struct MemberChecks : Checks {
                 "is slow (try --timeout 60s) or drops large packets (MTU). If it does not respond "
                 "to its own coxctl status, run coxctl restart on {}.",
                 m.name);
-        add(!m.node.is_learner, "member", m.name,
-            m.name + " does not respond: " + m.metrics.error(), cure);
+        add(!m.node.is_learner, Check::kMember, m.name,
+            m.name + " does not respond: " + m.process.error(), cure);
     }
 
     void check_links_to(const MemberFacts& to) const {
         has(to.links, "the connections from " + to.name);
         for (const MemberFacts& from : facts.members)
             if (is_cut_off(from, to))
-                add(!to.node.is_learner, "link", to.peer,
+                add(!to.node.is_learner, Check::kLink, to.peer,
                     fmt::format("{} reaches none of {}'s ports, such as {}: {}", from.name, to.name,
                                 to.peer, from.links->at(to.peer)),
                     kRouteCure);
@@ -153,7 +153,7 @@ struct MemberChecks : Checks {
                     !(may_be_closed && from.links->at(address) == kPortClosed))
                     errors[from.links->at(address)].push_back(from.name);
             if (!errors.empty())
-                add(address == to.peer && !to.node.is_learner, "link", address,
+                add(address == to.peer && !to.node.is_learner, Check::kLink, address,
                     fmt::format("{} is unreachable at {}: {}", to.name, address,
                                 groups_text(errors)),
                     fmt::format("Allow TCP to {} from all control-plane nodes.", address));
@@ -169,12 +169,12 @@ struct MemberChecks : Checks {
             stopped += int(is_stopped(m));
         }
         if (has_quorum && voters == 2)
-            add(kWarning, "redundancy", "",
+            add(kWarning, Check::kRedundancy, "",
                 "The cluster has two voting members, so the loss of either one ends the quorum",
                 "Add a third control-plane node with coxctl token create.");
         if (has_quorum) return;
         if (facts.members.empty())
-            return add(kError, "quorum", "", "No member responds: " + facts.members_error,
+            return add(kError, Check::kQuorum, "", "No member responds: " + facts.members_error,
                        "Run coxctl start on each node, all at once.");
         // A recovery can lose writes, so it is no cure while enough hosts exist.
         const char* cure =
@@ -187,23 +187,30 @@ struct MemberChecks : Checks {
             cure =
                 "Enough members are running. Cure the other findings; if there are none, check "
                 "that the network passes large packets (MTU).";
-        add(kError, "quorum", "", "The datastore has no quorum", cure);
+        add(kError, Check::kQuorum, "", "The datastore has no quorum", cure);
     }
 
     void check_serves(const MemberFacts& m) const {
         const std::string& name = m.name;
-        if (const auto repair = member_repair(*m.metrics); !repair.empty())
-            add(kError, "repair", name, fmt::format("{} {}", name, repair),
+        if (const auto repair = member_repair(*m.process); !repair.empty())
+            add(kError, Check::kRepair, name, fmt::format("{} {}", name, repair),
                 "Run coxctl start on any stopped node, and wait. " + read_log(name, "replica"));
+        else if (!m.process->member)
+            add(kWarning, Check::kUncheckedMember, name,
+                "Cannot check whether " + name +
+                    " has its data: its release reports that only "
+                    "in the metric coxswain_raft_repairing, which is missing",
+                "Remove that metric from disabled-metrics in config.yaml on " + name +
+                    ", and run coxctl restart there. Or upgrade that node.");
         else if (has_quorum && !m.is_up())
-            add(kError, "isolated", name, name + " runs, but is not in contact with the leader",
-                cure_for_isolated(m));
+            add(kError, Check::kIsolated, name,
+                name + " runs, but is not in contact with the leader", cure_for_isolated(m));
         else if (m.report && !m.report->behind.empty())
-            add(kError, "behind", name,
+            add(kError, Check::kBehind, name,
                 name + " cannot follow the cluster specification: " + m.report->behind,
                 "Correct that on " + name + ". It then catches up by itself.");
         else if (has_quorum && m.ready.failed())
-            add(kError, "apiserver", name,
+            add(kError, Check::kApiServer, name,
                 fmt::format("The API server of {} is not ready: {}", name, m.ready.error()),
                 read_log(name, "apiserver"));
     }
@@ -236,10 +243,10 @@ struct MemberChecks : Checks {
         for (const MemberFacts& other : facts.members)
             if (other.status) lag = std::max(lag, other.status->applied - status.applied);
         if (lag > kMaxLagEntries)
-            add(kWarning, "lag", name, fmt::format("{} is {} log entries behind", name, lag),
+            add(kWarning, Check::kLag, name, fmt::format("{} is {} log entries behind", name, lag),
                 "Check its disk and CPU with coxctl top.");
         if (status.quota > 0 && status.size > 0.8 * status.quota)
-            add(kWarning, "quota", name,
+            add(kWarning, Check::kQuota, name,
                 fmt::format("The database of {} fills {:.0f}% of its quota", name,
                             100 * status.size / status.quota),
                 "Delete objects, or raise quota-backend-bytes with coxctl config apply.");
@@ -250,7 +257,8 @@ struct MemberChecks : Checks {
             for (const MemberFacts& m : facts.members)
                 if (owner == fmt::format("memberID:{}", m.node.id)) owner = m.name;
             const std::string alarm = text.substr(at + 7, text.find(' ', at + 1) - at - 7);
-            add(kError, "alarm", owner, fmt::format("{} has raised the alarm {}", owner, alarm),
+            add(kError, Check::kAlarm, owner,
+                fmt::format("{} has raised the alarm {}", owner, alarm),
                 alarm == "NOSPACE" ? "Raise quota-backend-bytes with coxctl config apply, or "
                                      "follow coxctl runbook full-disk."
                                    : read_log(owner, "store") + " Then run coxctl alarm disarm.");
@@ -261,25 +269,25 @@ struct MemberChecks : Checks {
         Groups clusters, versions, hashes;
         std::set<std::int64_t> compactions;
         for (const MemberFacts& m : facts.members) {
-            if (m.metrics) versions[member_version(*m.metrics)].push_back(m.name);
+            if (m.process) versions[member_version(*m.process)].push_back(m.name);
             if (m.status) clusters[m.status->cluster].push_back(m.name);
             if (!has_scan(m.hash, "the data of " + m.name)) continue;
             hashes[std::to_string(m.hash->hash)].push_back(m.name);
             compactions.insert(m.hash->compacted);
         }
         if (clusters.size() > 1)
-            add(kError, "cluster", "",
+            add(kError, Check::kCluster, "",
                 "The members belong to different clusters: " + groups_text(clusters),
                 "Run coxctl leave --force on each node of the old cluster.");
         else if (compactions.size() > 1)
             out.unfinished.emplace_back("the members' data, which is being compacted");
         else if (hashes.size() > 1)
-            add(kError, "hash", "",
+            add(kError, Check::kHash, "",
                 "The members' data has different hashes: " + groups_text(hashes),
                 "On the node that differs, run coxctl snapshot save FILE and coxctl leave, and "
                 "join it again.");
         if (versions.size() > 1)
-            add(kWarning, "version", "",
+            add(kWarning, Check::kVersion, "",
                 "The members run different releases: " + groups_text(versions),
                 "Finish the upgrade with coxctl upgrade.");
     }
@@ -288,7 +296,7 @@ struct MemberChecks : Checks {
 }  // namespace
 
 bool MemberFacts::is_up() const {
-    return metrics && member_repair(*metrics).empty() && !quorum.failed() &&
+    return process && process->member && member_repair(*process).empty() && !quorum.failed() &&
            !(status && status->leader == 0);
 }
 
@@ -303,7 +311,7 @@ std::vector<MemberState> member_states(const Facts& facts) {
                        .is_on_trial = m.report && m.report->trial.active,
                        .lacks_files = m.report && m.report->disk.lacks_data});
         for (const MemberFacts& other : facts.members)
-            if (other.metrics && is_blocked(m, other.peer))
+            if (other.process && is_blocked(m, other.peer))
                 out.back().unreachable.push_back(other.name);
     }
     return out;
@@ -319,7 +327,7 @@ std::string recovery_hazard(const Facts& facts, const std::string& name) {
             newer = m.name + " has more recent data. Recover from that node";
         if (m.node.is_learner) continue;
         ++voters;
-        usable += int(runs_with_data(m) || (!m.metrics && m.name == name));
+        usable += int(runs_with_data(m) || (!m.process && m.name == name));
     }
     if (voters == 1 || 2 * usable <= voters) return newer;
     return "most members are running once this one is, so a recovery could split the cluster. "
@@ -332,19 +340,23 @@ Diagnosis diagnose(const Facts& facts) {
     for (const std::string& line : facts.worker_problems)
         checks.add_worker_problem({"this host"}, line);
     if (facts.is_only_worker) return out;
+    if (facts.members.empty() || !facts.lost_address.empty() || !facts.live_cluster.empty())
+        out.skipped.emplace_back("the members");
+    if (!facts.has_ready_api) out.skipped.emplace_back(kApiChecks);
     if (facts.on_etcd) {
-        checks.add(Checks::kWarning, "unchecked", "the cluster", "This node still serves from etcd",
+        checks.add(Checks::kWarning, Check::kOnEtcd, "the cluster",
+                   "This node still serves from etcd",
                    "Run coxctl migrate, or coxctl migrate rollback.");
     } else if (!facts.host_error.empty()) {
-        checks.add(Checks::kError, "host", "", facts.host_error,
+        checks.add(Checks::kError, Check::kHost, "", facts.host_error,
                    "Correct that, or run coxctl doctor on another control-plane node. For a local "
                    "cluster, run coxctl cluster status.");
     } else if (!facts.lost_address.empty()) {
-        checks.add(Checks::kError, "address", "",
+        checks.add(Checks::kError, Check::kAddress, "",
                    "This host no longer has its address " + facts.lost_address,
                    "Restore that address, or run coxctl start --address NEW here.");
     } else if (!facts.live_cluster.empty()) {
-        checks.add(Checks::kError, "isolated", "",
+        checks.add(Checks::kError, Check::kCutOff, "",
                    "This node is cut off from a cluster that has a quorum, and serves at " +
                        facts.live_cluster,
                    "Run coxctl doctor on another node, and check the network to it. If this node's "

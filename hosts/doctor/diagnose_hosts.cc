@@ -17,7 +17,10 @@ constexpr double kMaxClockOffsetSeconds = 2;
 struct HostChecks : Checks {
     void run() {
         for (const MemberFacts& m : facts.members)
-            if (m.metrics) check_member(m);
+            if (m.process)
+                check_member(m);
+            else
+                out.skipped.push_back("the host, the data and the conditions of " + m.name);
         check_vip_holder();
         if (has(facts.records, "the specification")) check_records(*facts.records);
         if (!facts.records || facts.records->rollout.empty()) check_settings();
@@ -26,12 +29,13 @@ struct HostChecks : Checks {
     void check_records(const Records& records) {
         constexpr const char* kUnfinished = " is still running, or was interrupted";
         if (!records.rollout.empty())
-            add(kWarning, "rollout", "", records.rollout + kUnfinished,
+            add(kWarning, Check::kRollout, "", records.rollout + kUnfinished,
                 "Run coxctl rollout resume. To abandon it instead, run coxctl rollout undo.");
         for (const std::string& command : records.unfinished)
-            add(kWarning, "rollout", command, command + kUnfinished, "Run coxctl rollout resume.");
+            add(kWarning, Check::kRollout, command, command + kUnfinished,
+                "Run coxctl rollout resume.");
         for (const std::string& issuer : records.issuers)
-            add(kWarning, "tokens", issuer,
+            add(kWarning, Check::kTokens, issuer,
                 fmt::format("Pods may still use tokens of the issuer {}, which are rejected",
                             issuer),
                 "Append it to service-account-issuer with coxctl config apply, and keep it for an "
@@ -40,29 +44,29 @@ struct HostChecks : Checks {
 
     void check_member(const MemberFacts& m) {
         const std::string& name = m.name;
-        check_metrics(name, *m.metrics);
+        add_conditions(name, *m.process);
         if (m.report.failed(base::Code::kPermissionDenied))
-            add(kError, "keys", name, name + " has another cluster.key than this node",
+            add(kError, Check::kKeys, name, name + " has another cluster.key than this node",
                 m.is_up()
                     ? "Copy cluster.key from a healthy node, and run coxctl restart."
                     : "Cure the other findings first. It may only have missed coxctl revoke keys.");
         else if (m.report.failed(base::Code::kUnimplemented))
-            add(kWarning, "unchecked", name,
+            add(kWarning, Check::kUnchecked, name,
                 name + " runs a release that cannot report on its host",
                 "Upgrade it with coxctl upgrade.");
         else if (has(m.report, "the host of " + name))
             check_report(name, *m.report);
         if (m.config_check.failed(base::Code::kFailedPrecondition))
-            add(kError, "config", name, "A restart would fail on " + m.config_check.error(),
+            add(kError, Check::kConfig, name, "A restart would fail on " + m.config_check.error(),
                 "Correct that, and run coxctl restart on " + name + ".");
         else
             has_scan(m.config_check, "the configuration and the encryption keys of " + name);
         // Earlier releases report the status only with the scan.
         if (has_scan(m.snapshot, "the newest snapshot of " + name))
-            check_backup(name, *m.snapshot);
+            check_backup(m, *m.snapshot);
         else if (!m.backup.failed(base::Code::kUnimplemented) &&
                  has(m.backup, "the snapshots of " + name))
-            check_backup(name, *m.backup);
+            check_backup(m, *m.backup);
     }
 
     void check_vip_holder() {
@@ -71,7 +75,7 @@ struct HostChecks : Checks {
             if (m.report && m.report->holds_vip) by_vip[m.report->setting("vip")].push_back(m.name);
         for (const auto& [vip, holders] : by_vip)
             if (holders.size() > 1)
-                add(kError, "vrrp", "",
+                add(kError, Check::kVrrp, "",
                     fmt::format("{} hold the VIP at the same time", fmt::join(holders, ", ")),
                     "Allow VRRP (IP protocol 112) between the control-plane nodes. A network "
                     "without multicast needs a separate load balancer. If VRRP works, something "
@@ -79,42 +83,28 @@ struct HostChecks : Checks {
                     "del.");
     }
 
-    void check_metrics(const std::string& name, const std::string& metrics) {
-        if (metrics.find("\ncoxswain_memory_stored_pressure 1\n") != metrics.npos)
-            add(kWarning, "memory", name, "The stored objects approach the memory limit of " + name,
-                "Delete objects, or raise memory-limit with coxctl config apply.");
-        constexpr std::string_view kReload = "\ncoxswain_config_last_reload_successful{flag=\"";
-        for (auto at = metrics.find(kReload); at != metrics.npos; at = metrics.find(kReload, at)) {
-            at += kReload.size();
-            const std::string rest = metrics.substr(at, metrics.find('\n', at) - at);
-            if (rest.ends_with(" 0"))
-                add(kWarning, "reload", name,
-                    fmt::format("{} has rejected a change to the file of {}", name,
-                                rest.substr(0, rest.find('"'))),
-                    read_log(name, "reload"));
-        }
-    }
-
     void check_report(const std::string& name, const NodeReport& report) {
         if (const double offset = report.clock_offset; std::abs(offset) > kMaxClockOffsetSeconds)
-            add(std::abs(offset) > 60, "clock", name,
+            add(std::abs(offset) > 60, Check::kClock, name,
                 fmt::format("The clock of {} is {:.0f} s {} this host's", name, std::abs(offset),
                             offset > 0 ? "ahead of" : "behind"),
                 "Run timedatectl set-ntp true on both.");
         const double free = report.disk.free;
         if (free < std::clamp(report.disk.total / 10, 256 * kMiB, 2048 * kMiB))
-            add(free < 128 * kMiB, "disk", name,
+            add(free < 128 * kMiB, Check::kDisk, name,
                 fmt::format("{} has only {:.0f} MiB free in {}", name, free / kMiB,
                             report.disk.path),
                 "Free some space, or follow coxctl runbook full-disk.");
         if (report.disk.is_read_only)
-            add(kError, "disk", name, name + " has a read-only file system at " + report.disk.path,
+            add(kError, Check::kDisk, name,
+                name + " has a read-only file system at " + report.disk.path,
                 "Look for disk errors with dmesg. Then repair the file system, and remount it.");
         if (report.disk.lacks_inodes)
-            add(kError, "disk", name, name + " has almost no free inodes in " + report.disk.path,
+            add(kError, Check::kDisk, name,
+                name + " has almost no free inodes in " + report.disk.path,
                 "Delete other files on that file system; du --inodes finds them.");
         if (report.disk.lacks_data)
-            add(kError, "data", name,
+            add(kError, Check::kData, name,
                 fmt::format("The data in {} was deleted while {} runs", report.disk.path, name),
                 has_quorum_without(member_states(facts), name)
                     ? "Run coxctl restart on " + name + ". It then copies the data from the others."
@@ -122,37 +112,37 @@ struct HostChecks : Checks {
                                   "{}, and restore that snapshot.",
                                   shell_word(report.disk.path), name));
         for (const std::string& file : report.exposed)
-            add(kWarning, "permissions", name,
+            add(kWarning, Check::kPermissions, name,
                 fmt::format("Every user of {} can read or write {}", name, file),
                 fmt::format("Run chmod o-rwx {} on {}. If a user may have read it, also run coxctl "
                             "revoke keys.",
                             shell_word(file), name));
         if (!report.starts_at_boot)
-            add(kWarning, "boot", name,
+            add(kWarning, Check::kBoot, name,
                 name + " would not start after a reboot, because a unit is disabled",
                 "Run coxctl start on " + name + ".");
         for (const auto& certificate : report.certificates)
             check_certificate(name, certificate, report.time);
         if (!report.edited.empty())
-            add(kWarning, "edited", name,
+            add(kWarning, Check::kEdited, name,
                 fmt::format("The configuration on {} has changes that are not in effect: {}", name,
                             fmt::join(report.edited, ", ")),
                 "Run coxctl restart on " + name + ".");
         if (report.trial.active)
-            add(kWarning, "trial", name,
+            add(kWarning, Check::kTrial, name,
                 name + " will return to its previous configuration unless coxctl confirms this one",
                 "If coxctl config apply or coxctl upgrade was interrupted, run it again.");
         if (!report.restore.staged.empty())
-            add(kWarning, "restore", name,
+            add(kWarning, Check::kRestore, name,
                 name + " has prepared a restore, but has not carried it out",
                 cure_for_staged(name, report));
         if (!report.full_audit_disk.empty())
-            add(kWarning, "disk", name,
+            add(kWarning, Check::kDisk, name,
                 fmt::format("{} loses audit events, or soon will: {} is full", name,
                             report.full_audit_disk),
                 "Free some space there, and set audit-log-maxsize and audit-log-maxbackup.");
         if (!report.vip.empty() && !report.disk.is_read_only)
-            add(kWarning, "vip", name, name + " cannot serve the VIP: " + report.vip,
+            add(kWarning, Check::kVip, name, name + " cannot serve the VIP: " + report.vip,
                 report.vip == kVipOffLink
                     ? "Set vip to such an address with coxctl config apply --force."
                 : report.vip == kVipStopped
@@ -177,14 +167,14 @@ struct HostChecks : Checks {
                            double now) {
         const std::string file = certificate.file + " on " + name;
         if (!certificate.error.empty())
-            return add(kWarning, "unchecked", file,
+            return add(kWarning, Check::kUnchecked, file,
                        "Cannot check " + file + ": " + certificate.error, "Replace that file.");
         const double left = double(certificate.expires) - now;
         const auto lifetime = double(certificate.expires - certificate.issued);
         const bool is_managed = certificate.managed;
         // The server renews its own after half their lifetime.
         if (left > (is_managed ? std::clamp(lifetime / 4, 0.0, 30 * kDay) : 30 * kDay)) return;
-        add(left <= 0, "certificate", name,
+        add(left <= 0, Check::kCertificate, name,
             left <= 0 ? file + " has expired"
                       : fmt::format("{} expires in {:.0f} hours", file, left / 3600),
             is_managed ? fmt::format("Run coxctl certs renew{} on {}.",
@@ -192,27 +182,33 @@ struct HostChecks : Checks {
                        : "Replace that file.");
     }
 
-    void check_backup(const std::string& name, const BackupReport& backup) {
+    void check_backup(const MemberFacts& m, const BackupReport& backup) {
+        const std::string& name = m.name;
+        // An earlier release has no conditions, and a failure may be newer than the status.
+        const auto add_failure = [&](base::ConditionType type, const std::string& error) {
+            if (std::ranges::any_of(m.process->conditions, [&](auto& c) { return c.is(type); }))
+                return;
+            base::Condition condition = base::Condition::of(type);
+            condition.error = error;
+            add_conditions(name, {.conditions = {condition}});
+        };
         if (!backup.scheduled)
-            return add(kWarning, "backup", name, name + " takes no snapshots",
+            return add(kWarning, Check::kBackup, name, name + " takes no snapshots",
                        "Set snapshot-schedule with coxctl config apply.");
         if (!backup.save_error.empty())
-            add(kWarning, "backup", name, name + " cannot save snapshots: " + backup.save_error,
-                "Correct that on " + name + ". It tries again within five minutes.");
+            add_failure(base::ConditionType::kSnapshot, backup.save_error);
         else if (backup.overdue)
-            add(kWarning, "backup", name,
+            add(kWarning, Check::kBackup, name,
                 fmt::format("{} has saved no snapshot for {:.1f} hours", name,
                             double(backup.age) / 3600),
                 read_log(name, "snapshot"));
         if (const auto& damage = backup.damage; !damage.empty())
-            add(kWarning, "backup", name,
+            add(kWarning, Check::kBackup, name,
                 fmt::format("The newest snapshot of {} would not restore: {}", name, damage),
                 fmt::format("Run coxctl snapshot save {} on {}.", shell_word(backup.next), name));
         if (backup.is_bucket_unchecked) out.unfinished.push_back("the S3 bucket of " + name);
-        if (const auto& error = backup.upload_error; !error.empty())
-            add(kError, "upload", name, name + " cannot upload snapshots: " + error,
-                "Correct the bucket or the snapshot-s3 settings, and test them with coxctl "
-                "snapshot save s3://BUCKET/PREFIX.");
+        if (!backup.upload_error.empty())
+            add_failure(base::ConditionType::kUpload, backup.upload_error);
     }
 
     void check_settings() {
@@ -235,13 +231,35 @@ struct HostChecks : Checks {
             if (is_per_host(key)) cure = "Edit config.yaml, and run coxctl restart.";
             if (values.begin()->first.starts_with("a file") && !values.contains("unset"))
                 cure = "Copy the right file to all nodes, and run coxctl restart --all.";
-            add(kWarning, "settings", key,
+            add(kWarning, Check::kSettings, key,
                 fmt::format("The setting {} differs: {}", key, groups_text(values)), cure);
         }
     }
 };
 
 }  // namespace
+
+void Checks::add_conditions(const std::string& name, const base::ProcessStatus& process) const {
+    // These have checks of their own in `-o json`.
+    constexpr std::pair<base::ConditionType, Check> kNamed[] = {
+        {base::ConditionType::kMemory, Check::kMemory},
+        {base::ConditionType::kReload, Check::kReload},
+        {base::ConditionType::kSnapshot, Check::kBackup},
+        {base::ConditionType::kUpload, Check::kUpload}};
+    for (const base::Condition& c : process.conditions) {
+        add(c.is_error, Check::kCondition,
+            name + " " + c.type + (c.subject.empty() ? "" : " " + c.subject), name + " " + c.text(),
+            c.cure);
+        for (const auto& [type, check] : kNamed) {
+            if (!c.is(type)) continue;
+            out.findings.back().check = check;
+            out.findings.back().subject = name;
+        }
+    }
+    if (!process.has_all_conditions)
+        out.unfinished.push_back("the standing conditions of " + name +
+                                 ", whose release does not report them");
+}
 
 void diagnose_hosts(const Checks& checks) {
     HostChecks{checks}.run();

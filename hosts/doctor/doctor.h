@@ -2,11 +2,11 @@
 // `coxctl doctor`. gather_facts() looks at the cluster as a client does, and diagnose() judges what
 // it saw.
 
-#include <boost/json/value.hpp>
 #include <string>
 #include <vector>
 
 #include "hosts/doctor/facts.h"
+#include "hosts/doctor/finding.h"
 #include "hosts/doctor/member_state.h"
 
 namespace tools {
@@ -21,20 +21,13 @@ struct DoctorOptions {
 // Needs no quorum. Blocks for about `options.timeout` at most.
 Facts gather_facts(const MasterHost& host, const DoctorOptions& options);
 
-struct Finding {
-    bool is_error = false;  // otherwise a warning
-    std::string check;      // a stable name, such as "quorum"
-    std::string subject;    // a member or an object; empty for the whole cluster
-    std::string problem;
-    std::string cure;
-};
-
 struct Diagnosis {
-    // Errors come first. A check that could not be made is a finding too, unless another finding
-    // names the cause, or it is `unfinished`.
+    // Errors come first. A check that failed is a finding too, unless it is `unfinished`.
     std::vector<Finding> findings;
-    // What could not be read in full within the timeout, such as "the data of cp1".
+    // What could not be read in full, such as "the data of cp1" within the timeout.
     std::vector<std::string> unfinished;
+    // What was not attempted, because a finding or the cluster's setup prevents it.
+    std::vector<std::string> skipped;
 };
 
 // These are pure.
@@ -44,15 +37,13 @@ std::vector<MemberState> member_states(const Facts& facts);
 std::string recovery_hazard(const Facts& facts, const std::string& name);
 
 std::string findings_text(const std::vector<Finding>& findings);
-boost::json::value findings_json(const Facts& facts);
 
 // Prints the findings of a quick look to standard error, if there are any and this node runs. They
 // do not stop a command, which may be the cure. `when` is such as "before the restart".
 // Returns the members that it has seen.
 std::vector<MemberState> print_checkup(const std::string& directory, std::string_view when);
 
-// Writes a gzipped tar archive with the findings, the facts and this node's log.
-base::Status write_support_bundle(const MasterHost& host, const Facts& facts,
-                                  const std::string& path);
+// Writes a gzipped tar archive with the findings, the facts, the metrics and this node's log.
+base::Status write_support_bundle(const MasterHost& host, Facts facts, const std::string& path);
 
 }  // namespace tools

@@ -4,8 +4,17 @@
 
 #include <optional>
 
+#include "client/diagnostics/status_json.h"
 #include "hosts/agent/server_probe.h"
 #include "hosts/node/node_call.h"
+#include "net/call_failure.h"
+
+namespace base {
+inline void tag_invoke(boost::json::value_from_tag /*tag*/, boost::json::value& out,
+                       const ProcessStatus& status) {
+    out = api::status_json(status);
+}
+}  // namespace base
 
 namespace tools {
 
@@ -25,6 +34,9 @@ class Fact {
     bool failed() const { return result_ && !*result_; }
     bool failed(base::Code code) const { return failed() && result_->error().code == code; }
     std::string error() const { return failed() ? result_->error().message : ""; }
+    net::CallFailure cause() const {
+        return failed() ? net::call_failure(result_->error()) : net::CallFailure();
+    }
 
     friend void tag_invoke(boost::json::value_from_tag /*tag*/, boost::json::value& out,
                            const Fact& fact) {
@@ -68,9 +80,10 @@ struct MemberFacts {
     std::string peer, client, api, proxy, balancer;
     Fact<TextByName> ports;  // probe_ports() of those from this host, if it does not respond
     Fact<TextByName> links;  // the same from that member, for the others' ports and the VIP
-    Fact<std::string> metrics;
-    Fact<std::string> quorum;  // a linearizable read
-    Fact<std::string> ready;   // /readyz
+    Fact<base::ProcessStatus> process;  // known if the member responds
+    Fact<std::string> metrics;          // only in a support bundle
+    Fact<std::string> quorum;           // a linearizable read
+    Fact<std::string> ready;            // /readyz
     Fact<NodeReport> report;
     Fact<StoreStatus> status;
     Fact<ProbeReport> probe;
@@ -84,8 +97,8 @@ struct MemberFacts {
     bool is_up() const;
 };
 BOOST_DESCRIBE_STRUCT(MemberFacts, (),
-                      (name, node, ports, links, metrics, quorum, ready, report, status, probe,
-                       backup, snapshot, hash, config_check))
+                      (name, node, ports, links, process, metrics, quorum, ready, report, status,
+                       probe, backup, snapshot, hash, config_check))
 
 struct Canary {
     bool acted = false;
@@ -149,6 +162,7 @@ struct Facts {
     bool is_removed = false;  // a quorum says that this node is not a member
     std::string members_error;
     std::vector<MemberFacts> members;
+    bool has_ready_api = false;  // so the facts that need one were sought
     Fact<Records> records;
     Fact<std::vector<std::string>> quarantine;  // each as ROLE/ACTIVITY
     Fact<std::vector<std::string>> crashes;

@@ -11,6 +11,7 @@
 #include "hosts/doctor/doctor.h"
 #include "hosts/node/host_store.h"
 #include "hosts/node/live_cluster.h"
+#include "hosts/node/member_warning.h"
 #include "hosts/settings/convergence.h"
 #include "hosts/settings/hazards.h"
 #include "hosts/supervisor/quarantine.h"
@@ -87,7 +88,7 @@ class Gatherer {
         look_at_members();
         std::set<std::string> silent;
         for (const MemberFacts& m : members_)
-            if (m.metrics.failed()) silent.insert(m.node.client_url);
+            if (m.process.failed()) silent.insert(m.node.client_url);
         // Behind NAT, a host responds at an address that it does not have.
         if (silent.contains(host_.client_url()) && !may_be_own(host_.address()))
             facts_.lost_address = host_.address();
@@ -148,7 +149,7 @@ class Gatherer {
         const bool balances = !facts_.vip.empty() && !from.node.is_learner;
         std::vector<std::string> addresses{balances ? facts_.vip : ""};
         for (const MemberFacts& to : members_) {
-            if (&to == &from || !to.metrics) continue;
+            if (&to == &from || !to.process) continue;
             addresses.insert(addresses.end(), {to.peer, to.client});
             if (balances) addresses.insert(addresses.end(), {to.api, to.proxy, to.balancer});
         }
@@ -173,8 +174,8 @@ class Gatherer {
         const base::Millis timeout = prober_.time_left() * 3 / 10;
         for (MemberFacts& m : members_) {
             if (m.node.client_url.empty()) continue;
-            round.seek(&m.metrics, [&] {
-                return http_get(m.node.client_url + "/metrics", host_.tls().client(), timeout);
+            round.seek(&m.process, [&] {
+                return fetch_process_status(m.node.client_url, host_.tls().client(), timeout);
             });
             round.seek(&m.report, [&] { return report_of(m.node, timeout); });
         }
@@ -188,11 +189,11 @@ class Gatherer {
                 m.proxy = address_of(m.report->api, std::uint16_t(port));
         }
         for (MemberFacts& m : members_) {
-            if (m.metrics.failed())
+            if (m.process.failed())
                 round.seek(&m.ports, [&] {
                     return probe_ports({m.peer, m.client, m.api}, timeout / 2);
                 });
-            if (!m.metrics) continue;
+            if (!m.process) continue;
             round.seek(&m.status, [&] { return status_of(m.node, timeout); });
             if (m.report) round.seek(&m.links, [&] { return links_of(m, timeout); });
             if (m.node.is_learner) continue;
@@ -281,7 +282,8 @@ class Gatherer {
             round.seek(&facts_.records, [&] { return records_at(current->node); });
         }
         std::shared_future<base::Result<Webhooks>> webhooks;
-        if (!prober_.server.url.empty()) {
+        facts_.has_ready_api = !prober_.server.url.empty();
+        if (facts_.has_ready_api) {
             webhooks = std::async(std::launch::async, [this] { return prober_.webhooks(); });
             round.seek(&facts_.webhooks, [webhooks] { return webhooks.get(); });
             seek_api_facts(&round);

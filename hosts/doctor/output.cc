@@ -37,15 +37,6 @@ std::string tar_entry(const std::string& name, const std::string& content) {
     return out;
 }
 
-// The path of a webhook's URL may be a secret.
-std::string without_url_paths(std::string text) {
-    for (std::size_t at = 0; (at = text.find("://", at)) != text.npos;) {
-        at = std::min(text.find_first_of("/?\" \n", at + 3), text.size());
-        text.erase(at, text.find_first_of("\" \n", at) - at);
-    }
-    return text;
-}
-
 }  // namespace
 
 std::string findings_text(const std::vector<Finding>& findings) {
@@ -61,24 +52,21 @@ std::string findings_text(const std::vector<Finding>& findings) {
     return out;
 }
 
-json::value findings_json(const Facts& facts) {
-    return diagnosis_json(diagnose(facts));
-}
-
 json::value diagnosis_json(const Diagnosis& diagnosis) {
-    const auto& [findings, unfinished] = diagnosis;
+    const auto& [findings, unfinished, skipped] = diagnosis;
     const char* clean = unfinished.empty() ? "healthy" : "incomplete";
     const auto severity = [](const Finding& f) { return f.is_error ? "error" : "warning"; };
     json::array list;
     for (const Finding& f : findings)
         list.push_back(json::object{{"severity", severity(f)},
-                                    {"check", f.check},
+                                    {"check", f.name()},
                                     {"subject", f.subject},
                                     {"problem", f.problem},
                                     {"cure", f.cure}});
     return json::object{{"verdict", findings.empty() ? clean : severity(findings.front())},
                         {"findings", std::move(list)},
-                        {"unfinished", json::value_from(unfinished)}};
+                        {"unfinished", json::value_from(unfinished)},
+                        {"skipped", json::value_from(skipped)}};
 }
 
 std::vector<MemberState> print_checkup(const std::string& directory, std::string_view when) {
@@ -94,18 +82,21 @@ std::vector<MemberState> print_checkup(const std::string& directory, std::string
     auto findings = diagnose(facts).findings;
     // That is the usual reason for a restart.
     std::erase_if(findings, [&](const Finding& f) {
-        return f.check == "edited" && f.subject == host->name();
+        return f.check == Check::kEdited && f.subject == host->name();
     });
     if (!findings.empty())
         fmt::print(stderr, "coxctl doctor reports {}:\n{}", when, findings_text(findings));
     return member_states(facts);
 }
 
-base::Status write_support_bundle(const MasterHost& host, const Facts& facts,
-                                  const std::string& path) {
+base::Status write_support_bundle(const MasterHost& host, Facts facts, const std::string& path) {
+    for (MemberFacts& m : facts.members)
+        if (m.process)
+            m.metrics =
+                http_get(m.node.client_url + "/metrics", host.tls().client(), base::Millis(5000));
     const auto log = host.recent_log();
     if (!log) say("the bundle lacks this node's log: {}", log.error().message);
-    SupportFiles files{{"findings.json", json::serialize(findings_json(facts))},
+    SupportFiles files{{"findings.json", json::serialize(diagnosis_json(diagnose(facts)))},
                        {"facts.json", json_of(facts)}};
     if (log) files.emplace_back("log", *log);
     return write_support_archive(files, path);
@@ -114,7 +105,8 @@ base::Status write_support_bundle(const MasterHost& host, const Facts& facts,
 base::Status write_support_archive(const SupportFiles& files, const std::string& path) {
     std::string archive;
     for (const auto& [name, content] : files)
-        archive += tar_entry(name, name.ends_with("log") ? without_url_paths(content) : content);
+        archive +=
+            tar_entry(name, name.ends_with("log") ? base::without_url_paths(content) : content);
     archive += std::string(2 * kTarBlock, '\0');
     net::Gzip gzip;
     gzip.add(net::Gzip::checksum(archive), archive.size());

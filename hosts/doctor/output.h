@@ -9,7 +9,7 @@
 
 namespace tools {
 
-// The verdict, the findings and the unfinished checks. Pure.
+// The verdict, the findings, and what was not checked. Pure.
 boost::json::value diagnosis_json(const Diagnosis& diagnosis);
 
 // Each with its name and its content.

@@ -9,27 +9,6 @@
 
 namespace tools {
 
-namespace {
-
-bool forbids_restarts(const Finding& f) {
-    return f.check == "quorum" || f.check == "cluster" || f.check == "hash" ||
-           f.check == "address" || (f.check == "unchecked" && f.subject == "the cluster") ||
-           (f.check == "isolated" && f.subject.empty());
-}
-
-bool is_member_down(const Finding& f) {
-    return f.check == "member" || f.check == "isolated" || f.check == "repair";
-}
-
-// The load balancer must have taken a node back before the next one stops.
-bool closes_gate(const Finding& f) {
-    return f.is_error || is_member_down(f) || f.check == "backend" ||
-           (f.check == "unchecked" &&
-            (f.subject == "the controllers" || f.subject == "the scheduler"));
-}
-
-}  // namespace
-
 base::Result<StoredSpec> read_stored_spec(const MasterHost& host) {
     auto keyring = stored_keyring(host);
     if (!keyring) {
@@ -89,27 +68,27 @@ base::Result<std::vector<MemberState>> RollingChange::check(const std::string& c
 
 base::Status RollingChange::check_preconditions(const std::vector<Finding>& findings) const {
     for (const Finding& f : findings)
-        if (forbids_restarts(f) && !ignored_checks_.contains(f.check))
+        if (f.reaches(Gate::kForbidsRestarts) && !ignored_checks_.contains(f.check))
             return base::unavailable(f.problem + " " + f.cure);
     return {};
 }
 
 base::Status RollingChange::note_existing_faults(const std::vector<MemberState>& members) {
-    const auto [findings, unfinished] = diagnose(gather_facts(host_, {kMaxCheckTime}));
+    const auto [findings, unfinished, skipped] = diagnose(gather_facts(host_, {kMaxCheckTime}));
     TRY_VOID(check_preconditions(findings));
     // The unconfirmed step of an interrupted rollout may have caused them.
-    const bool has_trial = std::ranges::count(findings, "trial", &Finding::check) > 0;
+    const bool has_trial = std::ranges::count(findings, Check::kTrial, &Finding::check) > 0;
     for (const Finding& f : findings) {
-        if (!closes_gate(f) || (has_trial && !is_member_down(f))) continue;
+        if (!f.reaches(has_trial ? Gate::kMemberDown : Gate::kClosed)) continue;
         // The plan has counted on it.
-        if (is_member_down(f) &&
+        if (f.reaches(Gate::kMemberDown) &&
             std::ranges::any_of(members, [&](auto& m) { return m.name == f.subject && m.is_up; }))
             return base::unavailable(f.problem + " " + f.cure);
         say("a fault exists already: {}", f.problem);
         known_faults_.emplace(f.check, f.subject);
     }
     for (const std::string& what : unfinished)
-        say("not checked in time: {}", what);
+        say("not checked: {}", what);
     return {};
 }
 
@@ -129,10 +108,8 @@ base::Status RollingChange::wait_until_healthy(base::SteadyTime deadline, bool m
     for (std::string reported;; std::this_thread::sleep_for(base::Millis(2000))) {
         const auto findings = diagnose(gather_facts(host_, {kMaxCheckTime, members_only})).findings;
         const auto fault = std::ranges::find_if(findings, [&](const Finding& f) {
-            if (members_only && !forbids_restarts(f) && !is_member_down(f) &&
-                f.check != "apiserver")
-                return false;
-            return closes_gate(f) && !ignored_checks_.contains(f.check) &&
+            return f.reaches(members_only ? Gate::kClosedForRollback : Gate::kClosed) &&
+                   !ignored_checks_.contains(f.check) &&
                    !known_faults_.contains({f.check, f.subject});
         });
         if (fault == findings.end()) return {};

@@ -5,6 +5,7 @@
 #include "base/file.h"
 #include "base/log.h"
 #include "base/metrics.h"
+#include "base/process_status.h"
 #include "hosts/keys/join.h"
 #include "hosts/coordination/key_changes.h"
 #include "hosts/keys/key_handover.h"
@@ -24,13 +25,7 @@ base::Task<bool> replace(kvstore::Client* store, std::string sealed, std::int64_
     co_return done.succeeded();
 }
 
-// `coxctl secrets enable` looks for this name (kSecretKeysMetric).
-base::Gauge& secret_keys_gauge() {
-    return base::metrics().gauge("coxswain_secrets_encryption_keys",
-                                 "Number of keys for Secrets in this node's keyring.");
-}
-
-// `coxctl revoke` reads this.
+// `coxctl revoke` waits for this.
 base::Status report_serial(const Keyring& keyring, const HostFiles& files) {
     TRY(const std::string key, files.node_key());
     TRY(const std::string public_key, node_public_key(key));
@@ -38,6 +33,7 @@ base::Status report_serial(const Keyring& keyring, const HostFiles& files) {
         .gauge("coxswain_keyring_serial", "Number of revocation steps that this node has applied.",
                {{"public_key", public_key}})
         .set(keyring.serial);
+    base::published_status().lock()->keyring = {keyring.serial, public_key};
     return {};
 }
 
@@ -53,7 +49,11 @@ base::Status replace_cluster_key(const HostFiles& files, const std::string& key,
 }
 
 base::Status refresh_from(const Keyring& keyring, const KeeperOptions& options) {
-    secret_keys_gauge().set(std::ssize(keyring.secrets.keys));
+    base::metrics()
+        .gauge("coxswain_secrets_encryption_keys",
+               "Number of keys for Secrets in this node's keyring.")
+        .set(std::ssize(keyring.secrets.keys));
+    base::published_status().lock()->secret_keys = std::ssize(keyring.secrets.keys);
     HostIdentity host;
     host.name = options.name;
     host.addresses = options.addresses;
@@ -88,6 +88,7 @@ base::Awaitable<void> Keeper::run() {
     using base::Millis;
     const Millis often = options_.lifetimes.certificate / 30;
     const Millis pause = std::clamp(often, Millis(1000), Millis(30'000));
+    base::Retry retry({Millis(2000), pause}, base::ConditionType::kHostFiles);
     Clock::time_point next_warning;
     while (!tasks_.stopping()) {
         // A write of the keyring can wait for a leader for many seconds.
@@ -108,7 +109,9 @@ base::Awaitable<void> Keeper::run() {
         if (done) done = report_serial(*keyring, options_.files);
         if (!done && !tasks_.stopping())
             LOG_ERROR("keys", "cannot renew this node's certificates: {}", done.error().message);
-        if (auto slept = co_await wait_for_change(pause); !slept) co_return;
+        if (done) retry.succeeded();
+        const Millis wait = done ? pause : retry.failed(done.error().message);
+        if (auto slept = co_await wait_for_change(wait); !slept) co_return;
     }
 }
 

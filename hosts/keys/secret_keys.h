@@ -7,7 +7,6 @@
 
 #include <cstdint>
 #include <string>
-#include <string_view>
 #include <vector>
 
 namespace hosts {
@@ -36,8 +35,5 @@ struct SecretKeys {
     // An EncryptionConfiguration with which Coxswain or kube-apiserver does the same.
     std::string configuration() const;
 };
-
-// A gauge that only releases with encryption at rest have.
-inline constexpr std::string_view kSecretKeysMetric = "coxswain_secrets_encryption_keys";
 
 }  // namespace hosts

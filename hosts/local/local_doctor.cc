@@ -1,6 +1,5 @@
 #include "hosts/local/local_doctor.h"
 
-#include <boost/algorithm/string/replace.hpp>
 #include <boost/json.hpp>
 #include <filesystem>
 #include <future>
@@ -30,7 +29,7 @@ struct LocalMember {
     Fact<pb::StatusResponse> status;
     Fact<std::string> quorum;  // a linearizable read
     Fact<std::string> ready;   // /readyz
-    std::string metrics;
+    Fact<base::ProcessStatus> process;
 };
 
 std::string cluster_cure(const std::string& words, const std::string& directory) {
@@ -48,7 +47,8 @@ class LocalDoctor {
 
     Diagnosis run() {
         if (!cluster_.is_running()) {
-            checks_.add(Checks::kError, "quorum", "", "No member is running", "Run " + up_ + ".");
+            checks_.add(Checks::kError, Check::kQuorum, "", "No member is running",
+                        "Run " + up_ + ".");
             return out_;
         }
         std::vector<std::future<LocalMember>> probes;
@@ -62,7 +62,10 @@ class LocalDoctor {
         if (!prober_.server.url.empty()) {
             check_kubeconfig();
             check_api();
+        } else {
+            out_.skipped.emplace_back(kApiChecks);
         }
+        check_conditions();
         check_hashes();
         std::ranges::stable_partition(out_.findings, &Finding::is_error);
         return out_;
@@ -81,7 +84,7 @@ class LocalDoctor {
         out.status = call_at<pb::StatusResponse>(out.store, "/etcdserverpb.Maintenance/Status",
                                                  pb::StatusRequest());
         if (!responds(out)) return out;
-        out.metrics = member_metrics(out.store);
+        out.process = fetch_process_status(out.store);
         out.quorum = http_get(url + "/readyz/linearizable_read", prober_.server.tls, timeout);
         if (out.quorum)
             out.ready =
@@ -118,32 +121,33 @@ class LocalDoctor {
         for (std::size_t i = 0; i < members_.size(); ++i) {
             const LocalMember& m = members_[i];
             if (!m.is_running)
-                checks_.add(Checks::kError, "member", m.name, m.name + " is not running",
+                checks_.add(Checks::kError, Check::kMember, m.name, m.name + " is not running",
                             fmt::format("{} If it exits again, read {}.", cure,
                                         shell_word(cluster_.daemon(m.name).log())));
             else if (!responds(m))
-                checks_.add(Checks::kError, "member", m.name,
+                checks_.add(Checks::kError, Check::kMember, m.name,
                             m.name + " runs, but does not respond: " + m.status.error(), cure);
-            else if (const auto repair = member_repair(m.metrics); !repair.empty())
-                checks_.add(Checks::kError, "repair", m.name, fmt::format("{} {}", m.name, repair),
-                            cure);
+            else if (const auto repair = m.process ? member_repair(*m.process) : "";
+                     !repair.empty())
+                checks_.add(Checks::kError, Check::kRepair, m.name,
+                            fmt::format("{} {}", m.name, repair), cure);
             else if (has_quorum && !m.quorum)
-                checks_.add(Checks::kError, "isolated", m.name,
+                checks_.add(Checks::kError, Check::kIsolated, m.name,
                             m.name + " runs, but is not in contact with the leader",
                             restart_cure(m.name));
             else if (m.ready.failed() && cluster_.daemon(api_server_of(i)).pid() != 0)
                 checks_.add(
-                    Checks::kError, "apiserver", m.name,
+                    Checks::kError, Check::kApiServer, m.name,
                     fmt::format("The API server of {} is not ready: {}", m.name, m.ready.error()),
                     restart_cure(api_server_of(i)));
             if (m.ready) prober_.server.url = cluster_.member_url(cluster_.members()[i], "api");
         }
         if (!has_quorum)
-            checks_.add(Checks::kError, "quorum", "", "The datastore has no quorum", cure);
+            checks_.add(Checks::kError, Check::kQuorum, "", "The datastore has no quorum", cure);
     }
 
     void check_alarms() const {
-        const std::string cluster = " --cluster " + shell_word(directory_);
+        const std::string& cluster = checks_.coxctl_flags;
         // The API servers are not ready during the alarm, so coxctl cluster up would wait in vain.
         std::string restart = cluster_cure("down", directory_);
         for (const LocalMember& m : members_)
@@ -161,7 +165,7 @@ class LocalDoctor {
                 if (!text.starts_with(own)) continue;
                 const std::string alarm =
                     text.substr(own.size(), text.find(' ', own.size()) - own.size());
-                checks_.add(Checks::kError, "alarm", m.name,
+                checks_.add(Checks::kError, Check::kAlarm, m.name,
                             fmt::format("{} has raised the alarm {}", m.name, alarm),
                             alarm == "NOSPACE"
                                 ? raise
@@ -170,11 +174,24 @@ class LocalDoctor {
             }
             if (const std::int64_t quota = m.status->dbsizequota();
                 quota > 0 && m.status->dbsize() > quota / 5 * 4)
-                checks_.add(Checks::kWarning, "quota", m.name,
+                checks_.add(Checks::kWarning, Check::kQuota, m.name,
                             fmt::format("The database of {} fills {}% of its quota", m.name,
                                         100 * m.status->dbsize() / quota),
                             raise);
         }
+    }
+
+    void check_conditions() {
+        for (LocalMember& m : members_) {
+            if (!responds(m)) out_.skipped.push_back("the data and the conditions of " + m.name);
+            if (!checks_.has(m.process, "the conditions of " + m.name)) continue;
+            // All local clusters of a host share the ports of the controllers and the scheduler.
+            std::erase_if(m.process->conditions,
+                          [](auto& c) { return c.is(base::ConditionType::kPort); });
+            checks_.add_conditions(m.name, *m.process);
+        }
+        if (!cluster_.processes().empty())
+            out_.skipped.emplace_back("the conditions of the processes other than the members");
     }
 
     // Each process has a directory with its configuration.
@@ -189,7 +206,7 @@ class LocalDoctor {
             names.erase(m.name);
         for (const std::string& name : names)
             if (cluster_.daemon(name).pid() == 0)
-                checks_.add(Checks::kError, "process", name, name + " is not running",
+                checks_.add(Checks::kError, Check::kProcess, name, name + " is not running",
                             "Run " + up_ + ".");
     }
 
@@ -205,7 +222,7 @@ class LocalDoctor {
         };
         if (const base::Status used = use(); !used)
             checks_.add(
-                Checks::kError, "endpoint", "",
+                Checks::kError, Check::kEndpoint, "",
                 "admin.kubeconfig does not work: " + used.error().message,
                 fmt::format("Run {} --to {}. That copy has a new kubeconfig.",
                             cluster_cure("clone", directory_), shell_word(directory_ + "-copy")));
@@ -238,19 +255,8 @@ class LocalDoctor {
         for (Fact<Canary>* canary : {&facts_.scheduler, &facts_.controllers})
             if (*canary) (*canary)->lease_holder.clear();
         diagnose_api(checks_);
-        for (Finding& finding : out_.findings) {
-            std::string& cure = finding.cure;
-            boost::replace_all(
-                cure, Checks::read_log("each node", "supervisor"),
-                fmt::format("Run {} && {}. If that does not help, read {}/*/log.",
-                            cluster_cure("down", directory_), up_, shell_word(directory_)));
-            boost::replace_all(
-                cure, "kubectl ",
-                "kubectl --kubeconfig " + shell_word(cluster_.kubeconfig_path()) + " ");
-            for (const std::string command : {"coxctl del", "coxctl doctor"})
-                boost::replace_all(cure, command + " ",
-                                   command + " --cluster " + shell_word(directory_) + " ");
-        }
+        if (facts_.webhooks && !facts_.webhooks->servers.empty())
+            out_.skipped.emplace_back("the routes to the admission webhooks");
     }
 
     void check_hashes() {
@@ -275,7 +281,7 @@ class LocalDoctor {
             out_.unfinished.emplace_back("the members' data, which is being compacted");
         else if (hashes.size() > 1)
             checks_.add(
-                Checks::kError, "hash", "",
+                Checks::kError, Check::kHash, "",
                 "The members' data has different hashes: " + Checks::groups_text(hashes),
                 fmt::format("Run {} --to {}. In that copy, all members have the same data.",
                             cluster_cure("clone", directory_), shell_word(directory_ + "-copy")));
@@ -288,7 +294,11 @@ class LocalDoctor {
     std::vector<LocalMember> members_;
     Facts facts_;
     Diagnosis out_;
-    const Checks checks_{facts_, out_};
+    const Checks checks_{
+        facts_, out_, "kubectl --kubeconfig " + shell_word(cluster_.kubeconfig_path()),
+        " --cluster " + shell_word(directory_),
+        fmt::format("Run {} && {}. If that does not help, read {}/*/log.",
+                    cluster_cure("down", directory_), up_, shell_word(directory_))};
 };
 
 }  // namespace
@@ -298,7 +308,7 @@ base::Result<Diagnosis> diagnose_local_cluster(const std::string& directory, bas
     const std::string path = std::filesystem::path(cluster.kubeconfig_path()).parent_path();
     if (!cluster.has_moved()) return LocalDoctor(cluster, path, timeout).run();
     return Diagnosis{.findings = {{.is_error = true,
-                                   .check = "host",
+                                   .check = Check::kHost,
                                    .problem = "The cluster was moved or copied to this directory.",
                                    .cure = "Run " + cluster_cure("up", path) + "."}}};
 }

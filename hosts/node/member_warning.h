@@ -1,24 +1,38 @@
 #pragma once
-// What `coxctl status` warns of: a member that is running out of memory or disk, or whose data has
-// diverged. Blocks; main thread.
+// A member's own status, and what `coxctl status` warns of. Any thread.
 
 #include <string>
 
+#include "base/process_status.h"
 #include "kvstore/admin/store_call.h"
 #include "kvstore/proto/rpc.pb.h"
 
 namespace tools {
 
-// The member's /metrics, or "" if that request fails. `member` has one endpoint.
-std::string member_metrics(const Target& member);
+// The status of the process that serves `client_url`. It needs no quorum. For an earlier release,
+// it has what the metrics show, and the rest is unknown. Blocks for up to `timeout` a request.
+base::Result<base::ProcessStatus> fetch_process_status(const std::string& client_url,
+                                                       const std::optional<net::ClientTls>& tls,
+                                                       base::Millis timeout);
+// The same for the only endpoint of `member`.
+base::Result<base::ProcessStatus> fetch_process_status(const Target& member);
 
-// "unknown" if the metrics do not name it, as those of earlier releases do not.
-std::string member_version(std::string_view metrics);
+// The status of a release that serves none, from the text of its /metrics. Pure.
+base::ProcessStatus status_from_metrics(std::string_view metrics);
+
+// The release, or "unknown".
+std::string member_version(const base::ProcessStatus& process);
+
+// What the member lacks, as a predicate for its name. Empty unless it is known to repair itself.
+std::string_view member_repair(const base::ProcessStatus& process);
 
 // "" if there is nothing to warn of.
-std::string member_warning(std::string_view metrics, const etcdserverpb::StatusResponse& status);
+std::string member_warning(const base::ProcessStatus& process,
+                           const etcdserverpb::StatusResponse& status);
 
-// What the member lacks, as a predicate for its name. Empty unless it is repairing itself.
-std::string_view member_repair(std::string_view metrics);
+// For tools/coxctl/admin_commands.cc, which holds the status as text.
+std::string member_metrics(const Target& member);
+std::string member_version(std::string_view text);
+std::string member_warning(std::string_view text, const etcdserverpb::StatusResponse& status);
 
 }  // namespace tools

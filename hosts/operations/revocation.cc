@@ -12,10 +12,10 @@
 #include "hosts/keys/key_handover.h"
 #include "hosts/node/host_api.h"
 #include "hosts/node/host_store.h"
+#include "hosts/node/member_warning.h"
 #include "hosts/objects/derived_objects.h"
 #include "hosts/operations/credentials.h"
 #include "hosts/operations/secrets.h"
-#include "hosts/system/http_call.h"
 #include "hosts/system/progress.h"
 #include "hosts/system/retry.h"
 #include "kvstore/admin/key_calls.h"
@@ -39,24 +39,21 @@ struct MemberKeyring {
 
 // From the member itself: the holder of a lost node's disk can still write to the datastore.
 base::Result<MemberKeyring> query_member(const MasterHost& host, const pb::Member& member) {
-    base::Result<net::Response> page =
+    base::Result<base::ProcessStatus> process =
         base::unavailable(fmt::format("{:x} has never started", member.id()));
     if (!member.clienturls().empty())
-        page =
-            http_call(member.clienturls(0) + "/metrics", host.tls().client(), base::Millis(5000));
-    if (page && page->status != 200) page = base::unavailable(std::string(page->text()));
-    if (!page)
+        process =
+            fetch_process_status(member.clienturls(0), host.tls().client(), base::Millis(5000));
+    if (!process)
         return base::unavailable(
-            fmt::format("member {} does not respond ({})", member.name(), page.error().message));
-    const std::string text(page->text());
-    const std::string prefix = "\ncoxswain_keyring_serial{public_key=\"";
-    const std::size_t at = text.find(prefix);
-    const std::size_t end = text.find("\"} ", at);
-    if (end == text.npos)
-        return base::unimplemented("member " + member.name() +
-                                   " runs a release without revocation; upgrade it first");
-    return MemberKeyring{member, text.substr(at + prefix.size(), end - at - prefix.size()),
-                         std::strtoll(&text[end + 3], nullptr, 10)};
+            fmt::format("member {} does not respond ({})", member.name(), process.error().message));
+    if (process->keyring)
+        return MemberKeyring{member, process->keyring->public_key, process->keyring->serial};
+    return base::unimplemented("member " + member.name() +
+                               (process->has_all_conditions
+                                    ? " has not applied its keyring yet; see coxctl doctor"
+                                    : " runs a release without revocation, or disables the metric "
+                                      "coxswain_keyring_serial; upgrade it first"));
 }
 
 class KeyringChange {

@@ -7,8 +7,8 @@
 
 #include "hosts/engine/joint_change.h"
 #include "hosts/node/host_store.h"
+#include "hosts/node/member_warning.h"
 #include "hosts/operations/separate_hosts.h"
-#include "hosts/system/http_call.h"
 #include "hosts/system/progress.h"
 #include "kvstore/proto/rpc.pb.h"
 
@@ -51,15 +51,14 @@ base::Status check_members_support_encryption(const Target& store) {
     for (const auto& member : list.members()) {
         const std::string name =
             member.name().empty() ? fmt::format("{:x}", member.id()) : member.name();
-        base::Result<net::Response> page = base::unavailable("it has not started");
+        base::Result<base::ProcessStatus> process = base::unavailable("it has not started");
         if (!member.clienturls().empty())
-            page = http_call(member.clienturls(0) + "/metrics", store.tls, store.timeout);
-        if (page && page->status != 200) page = base::unavailable(std::string(page->text()));
-        if (!page)
+            process = fetch_process_status(member.clienturls(0), store.tls, store.timeout);
+        if (!process)
             return base::unavailable(fmt::format(
                 "cannot check that member {} supports encryption at rest ({}); start or remove it",
-                name, page.error().message));
-        if (page->text().find(hosts::kSecretKeysMetric) == std::string_view::npos)
+                name, process.error().message));
+        if (!process->secret_keys)
             return base::Error(
                 base::Code::kFailedPrecondition,
                 "member " + name + " runs a release without encryption at rest; upgrade it first");

@@ -11,13 +11,6 @@
 namespace tools {
 namespace {
 
-base::Result<std::string> running_version(const MasterHost& host, const ClusterNode& node) {
-    const auto metrics =
-        http_get(node.client_url + "/metrics", host.tls().client(), base::Millis(5000));
-    if (!metrics) return metrics.error().with_context(node.name);
-    return member_version(*metrics);
-}
-
 // It stores no record. The members' versions show its progress, and root must not take a shell
 // command from the datastore.
 class Upgrade final : public RollingChange {
@@ -35,7 +28,7 @@ class Upgrade final : public RollingChange {
         for (const MemberFacts& member : facts.members) {
             if (!member.is_up())
                 return base::unavailable(member.name + " is unavailable; see coxctl doctor");
-            const std::string version = member_version(*member.metrics);
+            const std::string version = member_version(*member.process);
             if (version == options_.version) continue;
             outdated_[member.name] = {member.node, version};
             say("{}: {} -> {}", member.name, version, options_.version);
@@ -91,7 +84,10 @@ class Upgrade final : public RollingChange {
             return base::unavailable("the command failed for " + node.name);
         const auto deadline = std::chrono::steady_clock::now() + options_.timeout;
         TRY_VOID(retry_verbosely(options_.timeout, [&]() -> base::Status {
-            TRY(const std::string version, running_version(host_, node));
+            const auto process =
+                fetch_process_status(node.client_url, host_.tls().client(), base::Millis(5000));
+            if (!process) return process.error().with_context(node.name);
+            const std::string version = member_version(*process);
             if (version == wanted.version) return {};
             return base::unavailable(
                 fmt::format("{} runs {} instead of {}", node.name, version, wanted.version));

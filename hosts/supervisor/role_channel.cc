@@ -6,11 +6,13 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <boost/json/serialize.hpp>
 #include <cerrno>
 #include <csignal>
 
 #include "base/check.h"
 #include "base/quarantine.h"
+#include "client/diagnostics/status_json.h"
 
 namespace tools {
 
@@ -38,6 +40,12 @@ base::Result<std::unique_ptr<RoleChannel>> RoleChannel::create(
     uuid.copy(channel->page_->uuid, base::kUuidChars);
     for (std::size_t i = 0; i < quarantined.size(); ++i)
         channel->page_->quarantined[i].assign({quarantined[i]});
+    channel->conditions_.emplace([page = channel->page_, last = base::ProcessStatus()]() mutable {
+        // While the role is writing, the previous status stays.
+        if (const auto text = page->status.read(); text && !text->empty())
+            last = api::parse_status_json(*text).value_or(last);
+        return last.conditions;
+    });
     return channel;
 }
 
@@ -55,22 +63,27 @@ base::Result<std::unique_ptr<RoleChannel>> RoleChannel::inherit() {
     return channel;
 }
 
-void RoleChannel::publish_metrics(std::string_view text) {
-    if (text.size() > sizeof page_->metrics) text = {};
-    ++page_->metrics_version;
-    page_->metrics_size = text.copy(page_->metrics, text.size());
-    ++page_->metrics_version;
+void RoleChannel::publish_status() {
+    page_->status.write(boost::json::serialize(api::status_json(base::process_status())));
 }
 
-std::optional<std::string> RoleChannel::published_metrics() const {
-    const std::uint64_t version = page_->metrics_version;
-    std::string text(page_->metrics, std::min(page_->metrics_size.load(), sizeof page_->metrics));
+void RoleChannel::SharedText::write(std::string_view text) {
+    if (text.size() > sizeof bytes) text = {};
+    ++version;
+    size = text.copy(bytes, text.size());
+    ++version;
+}
+
+std::optional<std::string> RoleChannel::SharedText::read() {
+    const std::uint64_t before = version;
+    std::string text(bytes, std::min(size.load(), sizeof bytes));
     // A read-modify-write, so that the copy is ordered before it.
-    if (version % 2 != 0 || page_->metrics_version.fetch_add(0) != version) return std::nullopt;
+    if (before % 2 != 0 || version.fetch_add(0) != before) return std::nullopt;
     return text;
 }
 
 RoleChannel::~RoleChannel() {
+    conditions_.reset();
     ::munmap(page_, sizeof(Page));
     ::close(fd_);
 }

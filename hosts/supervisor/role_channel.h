@@ -1,8 +1,8 @@
 #pragma once
 // RoleChannel: a page of memory that `coxswain server` shares with the process of one supervised
 // role (the controllers or the scheduler). It tells the role how to reach the API, without a
-// secret on its command line, and it tells the supervisor whether the role's loop runs and what
-// the role was working on when it died.
+// secret on its command line, and it tells the supervisor whether the role's loop runs, which
+// standing conditions it has, and what the role was working on when it died.
 
 #include <atomic>
 #include <cstdint>
@@ -14,6 +14,7 @@
 
 #include "base/activity.h"
 #include "base/candidate.h"
+#include "base/conditions.h"
 #include "base/result.h"
 
 namespace tools {
@@ -61,11 +62,22 @@ class RoleChannel {
     base::ActivityRecord& activity() { return page_->activity; }
     // The role's side: rendered metrics for the server's /metrics. Text that does not fit is
     // dropped.
-    void publish_metrics(std::string_view text);
+    void publish_metrics(std::string_view text) { page_->metrics.write(text); }
     // The supervisor's side: the last such text; nullopt if the role was writing it.
-    std::optional<std::string> published_metrics() const;
+    std::optional<std::string> published_metrics() const { return page_->metrics.read(); }
+    // The role's side: its current conditions count as the supervisor's own until the next call.
+    void publish_status();
 
   private:
+    // One process writes it, and the other reads it.
+    struct SharedText {
+        void write(std::string_view text);
+        std::optional<std::string> read();
+
+        std::atomic<std::uint64_t> version;  // odd while the text changes
+        std::atomic<std::size_t> size;
+        char bytes[1 << 20];  // takes memory only as far as it is used
+    };
     struct Page {
         int supervisor_pid;
         std::uint16_t port;
@@ -74,9 +86,8 @@ class RoleChannel {
         std::atomic<std::uint64_t> heartbeats;
         base::ActivityRecord activity;
         base::ActivityRecord quarantined[kMaxQuarantined];
-        std::atomic<std::uint64_t> metrics_version;  // odd while the text changes
-        std::atomic<std::size_t> metrics_size;
-        char metrics[1 << 20];  // takes memory only as far as it is used
+        SharedText metrics;
+        SharedText status;
     };
     RoleChannel(int fd, Page* page) : fd_(fd), page_(page) {}
     // Takes over `fd`, also on failure.
@@ -84,6 +95,7 @@ class RoleChannel {
 
     int fd_;
     Page* page_;
+    std::optional<base::ConditionSource> conditions_;  // in the supervisor
 };
 
 }  // namespace tools

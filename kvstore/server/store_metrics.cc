@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "base/metrics.h"
+#include "base/process_status.h"
 #include "kvstore/node.h"
 #include "kvstore/operation_times.h"
 #include "raft/core/core.h"
@@ -159,6 +160,7 @@ void StoreMetrics::refresh() {
     const raft::Core& core = replica.core();
     v.repairs_log.set(core.repairing() ? 1 : 0);
     v.repairs_database.set(core.lacks_state() ? 1 : 0);
+    base::published_status().lock()->member = {core.repairing(), core.lacks_state()};
     v.malformed.advance_to(core.counters().malformed);
     v.foreign.advance_to(core.counters().foreign);
     v.quorum_lost.advance_to(core.counters().quorum_lost);

@@ -31,6 +31,7 @@ Link::Link(std::shared_ptr<Impl> owner, NodeId peer, bool is_express)
       peer_(peer),
       is_express_(is_express),
       timer_(owner_->loop),
+      retry_({kFirstBackoff, kMaxRefusedBackoff}),
       sent_bytes_(base::metrics().counter("etcd_network_peer_sent_bytes_total",
                                           "Bytes sent to other members.",
                                           {{"To", fmt::format("{:x}", peer)}})),
@@ -95,7 +96,7 @@ void Link::look() {
 
 void Link::works() {
     refused_ = logged_ = false;
-    backoff_ = base::Millis{0};
+    retry_.start_over();
 }
 
 LinkState Link::state() const {
@@ -128,16 +129,14 @@ void Link::down(const std::string& why) {
     transport_.reset();
     drop_queue();
     if (!is_express_) owner_->report_unreachable(peer_);
-    backoff_ = backoff_ == base::Millis{0}
-                   ? kFirstBackoff
-                   : std::min(2 * backoff_, refused_ ? kMaxRefusedBackoff : kMaxBackoff);
+    const base::Millis pause = retry_.next_pause(refused_ ? kMaxRefusedBackoff : kMaxBackoff);
     refused_ = false;
-    timer_.after(backoff_, [this] { dial(); });
+    timer_.after(pause, [this] { dial(); });
 }
 
 void Link::hurry() {
     if (transport_ || attempt_) return;
-    backoff_ = base::Millis{0};
+    retry_.start_over();
     timer_.cancel();
     dial();
 }

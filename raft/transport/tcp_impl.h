@@ -8,6 +8,7 @@
 #include <map>
 #include <set>
 
+#include "base/conditions.h"
 #include "base/loop.h"
 #include "base/metrics.h"
 #include "net/connector.h"
@@ -114,7 +115,7 @@ class TcpPeers::Impl::Link final : public net::TransportOwner,
     std::shared_ptr<net::Transport> transport_;
     std::shared_ptr<net::ConnectAttempt> attempt_;
     base::Timer timer_;
-    base::Millis backoff_{0};
+    base::Retry retry_;
     std::size_t attempts_ = 0;
     bool hello_due_ = false;
     bool ping_due_ = false;

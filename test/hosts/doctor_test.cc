@@ -4,16 +4,18 @@
 
 #include <gtest/gtest.h>
 
+#include "hosts/node/member_warning.h"
 #include "hosts/system/network_probes.h"
 
 namespace tools {
 namespace {
 
 Facts healthy_facts() {
-    Facts facts;
+    Facts facts{.has_ready_api = true};
     for (const std::string name : {"a", "b", "c"}) {
         MemberFacts m{name, {name, "url"}, name + ":2380", name + ":2379", name + ":6443"};
-        m.metrics = m.quorum = m.ready = "ok";
+        m.process = base::ProcessStatus{.release = "1", .member = base::MemberRepair()};
+        m.quorum = m.ready = "ok";
         m.status = StoreStatus{.leader = 1, .applied = 50'000, .size = 1, .quota = 100};
         m.hash = DataHash{1, 5};
         m.report = NodeReport{.time = 1000,
@@ -31,7 +33,7 @@ void expect_findings(const std::string& wanted, void (*fault)(MemberFacts&)) {
     fault(facts.members[1]);
     std::string out;
     for (const Finding& f : diagnose(facts).findings)
-        out += (f.is_error ? "error " : "warning ") + f.check;
+        out += (f.is_error ? "error " : "warning ") + std::string(f.name());
     EXPECT_EQ(out, wanted);
 }
 
@@ -56,13 +58,98 @@ TEST(Doctor, EachFaultHasOneFinding) {
     expect_findings("warning lag", [](auto& b) { b.status->applied = 7; });
     expect_findings("warning quota", [](auto& b) { b.status->size = 90; });
     expect_findings("error apiserver", [](auto& b) { b.ready = base::unavailable("500"); });
-    expect_findings("warning version",
-                    [](auto& b) { b.metrics = "\ncoxswain_build_info{version=\"2\"} 1\n"; });
-    expect_findings("warning memory",
-                    [](auto& b) { b.metrics = "\ncoxswain_memory_stored_pressure 1\n"; });
-    expect_findings("warning reload", [](auto& b) {
-        b.metrics = "\ncoxswain_config_last_reload_successful{flag=\"x\"} 0\n";
+    expect_findings("warning version", [](auto& b) { b.process->release = "2"; });
+    expect_findings("error repair", [](auto& b) { b.process->member->lacks_log = true; });
+    expect_findings("warning memory", [](auto& b) {
+        b.process->conditions = {base::Condition::of(base::ConditionType::kMemory)};
     });
+    expect_findings("warning reload", [](auto& b) {
+        b.process->conditions = {base::Condition::of(base::ConditionType::kReload, "--x")};
+    });
+    expect_findings("error upload", [](auto& b) { b.backup = BackupReport{.upload_error = "x"}; });
+    expect_findings("error upload", [](auto& b) {
+        b.backup = BackupReport{.upload_error = "x"};
+        b.process->conditions = {base::Condition::of(base::ConditionType::kUpload)};
+    });
+}
+
+TEST(Doctor, PrintsAConditionOfALaterRelease) {
+    Facts facts = healthy_facts();
+    facts.members[1].process = api::parse_status_json(R"({
+        "release": "1", "member": {"lacksLog": false, "lacksDatabase": false}, "new": 1,
+        "hasAllConditions": true,
+        "conditions": [{"type": "tape", "problem": "cannot rewind", "cure": "Use a pencil.",
+                        "isError": true, "since": 60, "subject": "A", "error": "jammed"}]})");
+    const auto findings = diagnose(facts).findings;
+    EXPECT_EQ(findings_text(findings),
+              "ERROR   b cannot rewind (A) since 1970-01-01T00:01:00Z: jammed.\n"
+              "        Use a pencil.\n");
+    EXPECT_EQ(findings.at(0).subject, "b tape A");
+    EXPECT_TRUE(findings.at(0).reaches(Gate::kClosed));
+    EXPECT_FALSE(api::parse_status_json("{}"));
+}
+
+TEST(Doctor, AnEarlierReleaseIsReadFromItsMetrics) {
+    const base::ProcessStatus old = status_from_metrics(R"(# HELP
+coxswain_build_info{commit="c",version="0.1"} 1
+coxswain_config_last_reload_successful{flag="--good"} 1
+coxswain_config_last_reload_successful{flag="--bad"} 0
+coxswain_keyring_serial{public_key="a+b="} 7
+coxswain_memory_stored_pressure 1
+coxswain_raft_repairing{part="database"} 1
+coxswain_raft_repairing{part="log"} 0
+coxswain_secrets_encryption_keys 0
+)");
+    EXPECT_EQ(old.release, "0.1");
+    ASSERT_TRUE(old.member && old.keyring);
+    EXPECT_TRUE(old.member->lacks_database && !old.member->lacks_log);
+    EXPECT_EQ(old.keyring->serial, 7);
+    EXPECT_EQ(old.keyring->public_key, "a+b=");
+    EXPECT_EQ(old.secret_keys, 0);
+    ASSERT_EQ(old.conditions.size(), 2U);
+    EXPECT_TRUE(old.conditions[0].is(base::ConditionType::kMemory));
+    EXPECT_EQ(old.conditions[1].subject, "--bad");
+}
+
+TEST(Doctor, AMissingMetricOfAnEarlierReleaseIsUnknown) {
+    Facts facts = healthy_facts();
+    facts.members[1].process = status_from_metrics("\ncoxswain_build_info{version=\"1\"} 1\n");
+    EXPECT_FALSE(facts.members[1].process->keyring || facts.members[1].process->secret_keys);
+    EXPECT_NE(stop_hazard(member_states(facts), "a"), "");
+    const Diagnosis diagnosis = diagnose(facts);
+    ASSERT_EQ(diagnosis.findings.size(), 1U);
+    EXPECT_EQ(diagnosis.findings[0].name(), "unchecked");
+    EXPECT_TRUE(diagnosis.findings[0].reaches(Gate::kMemberDown));
+    EXPECT_TRUE(diagnosis.unfinished.at(0).starts_with("the standing conditions of b"));
+}
+
+TEST(Doctor, TheVerdictNamesWhatWasSkipped) {
+    Facts facts = healthy_facts();
+    EXPECT_TRUE(diagnose(facts).skipped.empty());
+    facts.has_ready_api = false;
+    facts.members[1].process = base::unavailable("x");
+    const auto skipped = diagnose(facts).skipped;
+    ASSERT_EQ(skipped.size(), 2U);
+    EXPECT_TRUE(skipped[0].starts_with("the API"));
+    EXPECT_TRUE(skipped[1].ends_with("conditions of b"));
+}
+
+TEST(Doctor, TheTypeOfAFindingDecidesAboutTheGate) {
+    const auto first_of = [](void (*fault)(Facts&)) {
+        Facts facts = healthy_facts();
+        fault(facts);
+        return diagnose(facts).findings.at(0);
+    };
+    const Finding role = first_of([](Facts& f) { f.scheduler = base::unavailable("x"); });
+    EXPECT_TRUE(role.reaches(Gate::kClosed));
+    EXPECT_FALSE(role.reaches(Gate::kClosedForRollback));
+    EXPECT_FALSE(
+        first_of([](Facts& f) { f.kubelets = base::unavailable("x"); }).reaches(Gate::kClosed));
+    EXPECT_TRUE(first_of([](Facts& f) { f.on_etcd = true; }).reaches(Gate::kForbidsRestarts));
+    EXPECT_TRUE(first_of([](Facts& f) { f.live_cluster = "x"; }).reaches(Gate::kForbidsRestarts));
+    const Finding isolated = first_of([](Facts& f) { f.members[1].status->leader = 0; });
+    EXPECT_TRUE(isolated.reaches(Gate::kMemberDown));
+    EXPECT_FALSE(isolated.reaches(Gate::kForbidsRestarts));
 }
 
 TEST(Doctor, WhatIsUnknownIsNotHealthy) {
@@ -76,7 +163,7 @@ TEST(Doctor, WhatIsUnknownIsNotHealthy) {
 TEST(Doctor, AnUnfinishedScanIsNoFault) {
     expect_findings("", [](auto& b) { b.hash = base::Error(base::Code::kDeadlineExceeded, "x"); });
     expect_findings("", [](auto& b) { b.hash->compacted = 6; });
-    EXPECT_EQ(diagnose({}).findings.at(0).check, "quorum");
+    EXPECT_EQ(diagnose({}).findings.at(0).check, Check::kQuorum);
 }
 
 TEST(Doctor, RecoveryIsNoCureWhileEnoughHostsExist) {
@@ -84,7 +171,7 @@ TEST(Doctor, RecoveryIsNoCureWhileEnoughHostsExist) {
         Facts facts = healthy_facts();
         for (MemberFacts& m : facts.members) {
             m.quorum = base::unavailable("x");
-            if (m.name != "a") m.metrics = base::unavailable("x");
+            if (m.name != "a") m.process = base::unavailable("x");
             m.ports = TextByName{{m.client, m.name == "b" ? state : "timeout"}};
         }
         const std::string text = findings_text(diagnose(facts).findings);
@@ -96,13 +183,13 @@ TEST(Doctor, AStartComesAfterTheCuresThatItsQuorumNeeds) {
     Facts facts = healthy_facts();
     for (MemberFacts& m : facts.members) {
         m.quorum = base::unavailable("x");
-        if (m.name != "c") m.metrics = base::unavailable("x");
+        if (m.name != "c") m.process = base::unavailable("x");
         m.ports = TextByName{{m.client, m.name == "a" ? kPortClosed : "timeout"}};
         m.report->disk.free = 0;
     }
     std::string order;
     for (const Finding& f : diagnose(facts).findings)
-        order += f.check + " " + f.subject + ";";
+        order += std::string(f.name()) + " " + f.subject + ";";
     EXPECT_EQ(order, "member b;disk c;quorum ;member a;");
 }
 

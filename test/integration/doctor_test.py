@@ -9,8 +9,11 @@ import os
 import pathlib
 import re
 import signal
+import socket
+import ssl
 import subprocess
 import tarfile
+import threading
 import time
 from collections.abc import Iterator
 from typing import Any
@@ -137,6 +140,26 @@ def unreachable_webhooks_and_issuers() -> None:
     Issuer.status = 200
 
 
+def a_webhook_that_requires_a_client_certificate_is_reachable() -> None:
+    tls = ssl.create_default_context(ssl.Purpose.CLIENT_AUTH, cafile=ROOT / "hook.crt")
+    tls.load_cert_chain(ROOT / "hook.crt", ROOT / "hook.key")
+    tls.verify_mode = ssl.CERT_REQUIRED
+    listener = socket.create_server(("127.0.0.1", free_port()))
+    rejected = []
+
+    def reject() -> None:
+        while True:
+            # It stays open, because a reset could overtake the alert.
+            rejected.append(tls.wrap_socket(listener.accept()[0], server_side=True, do_handshake_on_connect=False))
+            with contextlib.suppress(OSError):
+                rejected[-1].do_handshake()
+
+    threading.Thread(target=reject, daemon=True).start()
+    with webhook(url=f"https://127.0.0.1:{listener.getsockname()[1]}", caBundle=CA):
+        a.is_healthy()
+    equal(len(rejected) >= len(nodes), True, "probes")
+
+
 def an_old_kubelet_and_a_dead_api_service() -> None:
     with created("v1", "Node", "old", status={"nodeInfo": {"kubeletVersion": "v1.31.2"}}):
         a.names(kubelet="v1.31.2")
@@ -227,6 +250,7 @@ main(
         the_bundle_has_no_secrets,
         a_datastore_certificate_does_not_open_the_agent,
         unreachable_webhooks_and_issuers,
+        a_webhook_that_requires_a_client_certificate_is_reachable,
         an_old_kubelet_and_a_dead_api_service,
         faults_in_another_nodes_files,
         faults_in_another_nodes_settings,

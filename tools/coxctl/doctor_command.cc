@@ -32,10 +32,10 @@ base::Status check_own_certificates(const hosts::HostFiles& files) {
 
 // Returns the exit code.
 int print_diagnosis(const Diagnosis& diagnosis, bool is_only_worker) {
-    const auto& [findings, unfinished] = diagnosis;
+    const auto& [findings, unfinished, skipped] = diagnosis;
     const auto errors = std::ranges::count(findings, true, &Finding::is_error);
     if (!as_json() && !unfinished.empty())
-        fmt::print("Not checked within --timeout: {}.\n", fmt::join(unfinished, "; "));
+        fmt::print("Not checked in full: {}.\n", fmt::join(unfinished, "; "));
     if (as_json())
         print_json(diagnosis_json(diagnosis));
     else if (findings.empty() && is_only_worker)
@@ -46,6 +46,7 @@ int print_diagnosis(const Diagnosis& diagnosis, bool is_only_worker) {
     else
         fmt::print("{}Errors: {}. Warnings: {}.\n", findings_text(findings), errors,
                    std::ssize(findings) - errors);
+    if (!as_json() && !skipped.empty()) fmt::print("Not checked: {}.\n", fmt::join(skipped, "; "));
     if (!findings.empty()) return errors > 0 ? 1 : 2;
     return unfinished.empty() ? 0 : 3;
 }

@@ -294,7 +294,10 @@ struct ControlRole::Impl {
         }
         if (member.supervisor != nullptr) {
             base::record_activity_in(&member.supervisor->activity());
-            member_timer.every(base::Millis(1000), [this] { ++member.supervisor->heartbeats(); });
+            member_timer.every(base::Millis(1000), [this] {
+                member.supervisor->publish_status();
+                ++member.supervisor->heartbeats();
+            });
         }
         if (parts.controllers) TRY_VOID(open_controllers());
         if (parts.scheduler) {

@@ -18,6 +18,7 @@
 #include "base/log.h"
 #include "base/memory.h"
 #include "base/metrics.h"
+#include "base/process_status.h"
 #include "base/version.h"
 #include "hosts/agent/node_agent.h"
 #include "hosts/supervisor/role_supervisor.h"
@@ -357,6 +358,7 @@ int run_command(const Command& command, tools::ConfigReader& reader, const sigse
                {{"commit", std::string(base::kVersion.commit)},
                 {"version", std::string(base::kVersion.text)}})
         .set(1);
+    base::add_condition_metrics(&base::metrics());
     if ((command.id & tools::subcommand::kWithApi) != 0 && base::anonymous_memory_bytes() == 0)
         LOG_WARN("main", "/proc is not mounted, so --memory-limit cannot be enforced");
     return command.run(config, signals);
@@ -397,6 +399,7 @@ int main(int argc, char** argv) {
     if (mallopt != nullptr) mallopt(M_ARENA_MAX, 2);
     base::install_crash_handler(argv[0]);
     g_command_line.assign(argv, argv + argc);
+    base::published_status().lock()->release = base::kVersion.text;
     if (const auto program = tools::UpstreamProgram::find(argv[0])) return run_as(*program);
     const std::string_view first = argc > 1 ? argv[1] : "";
     if (first == "--version" || first == "version") return fmt::print("{}\n", version_line()), 0;

@@ -3,16 +3,17 @@
 #include <fmt/format.h>
 #include <sys/stat.h>
 #include <algorithm>
+#include <boost/json/serialize.hpp>
 #include <stop_token>
 #include <utility>
 
 #include "base/blocking.h"
 #include "base/bytes.h"
 #include "base/file.h"
-#include "base/guarded.h"
 #include "base/log.h"
 #include "base/metrics.h"
 #include "base/sync.h"
+#include "client/diagnostics/status_json.h"
 #include "hosts/agent/node_agent.h"
 #include "hosts/node/node_call.h"
 #include "hosts/backup/snapshot_objects.h"
@@ -227,6 +228,7 @@ struct StoreRole::Impl {
             return check_not_removed(config.store.data_dir, identity);
         }
         host->replica().on_storage_state([](const base::Status& state) {
+            base::report_attempt(base::ConditionType::kDataDirectory, "", state);
             if (state)
                 LOG_INFO("store", "the disk accepts writes again");
             else
@@ -287,6 +289,8 @@ struct StoreRole::Impl {
             others.on_exchange = [this](std::shared_ptr<net::Exchange> exchange) {
                 if (agent && exchange->target().starts_with(kNodePath))
                     return agent->serve(std::move(exchange));
+                if (exchange->request().path() == api::kProcessStatusPath)
+                    return serve_status(std::move(exchange));
                 if (kvstore::JsonGateway::serves(exchange->request().path()))
                     return gateway->serve(std::move(exchange));
                 return kvstore::serve_etcd_http(*node, *metrics, std::move(exchange));
@@ -315,9 +319,19 @@ struct StoreRole::Impl {
         return {};
     }
 
+    base::Awaitable<void> serve_status(std::shared_ptr<net::Exchange> exchange) {
+        metrics->refresh();
+        base::ProcessStatus status = base::process_status();
+        // Other callers get no more than /metrics shows.
+        if (!exchange->peer() || !exchange->peer()->verified)
+            for (base::Condition& condition : status.conditions)
+                condition.subject = condition.error = "";
+        co_return exchange->respond(net::Response::of(
+            200, boost::json::serialize(api::status_json(status)), "application/json"));
+    }
+
     void start_agent() {
         auto made = NodeAgent::start(loop, {config.host_dir, snapshot_dir(), times,
-                                            [this] { return *snapshot_error.lock(); },
                                             [this] { return uploader ? uploader->error() : ""; },
                                             kvstore::make_local_client(loop, loop, *node)});
         if (made)
@@ -394,7 +408,6 @@ struct StoreRole::Impl {
             },
             [this, saved] {
                 note_snapshot(**saved);
-                *snapshot_error.lock() = **saved ? "" : (*saved)->error().message;
                 next_snapshot = times(Clock::now());
                 if (!**saved && next_snapshot)
                     next_snapshot = std::min(*next_snapshot, Clock::now() + std::chrono::minutes(5));
@@ -403,6 +416,7 @@ struct StoreRole::Impl {
 
     static void note_snapshot(const base::Result<std::string>& saved) {
         auto& last = last_snapshot_time();
+        base::report_attempt(base::ConditionType::kSnapshot, "", saved);
         if (!saved)
             return LOG_ERROR("store", "cannot save the scheduled snapshot: {}",
                              saved.error().message);
@@ -472,7 +486,6 @@ struct StoreRole::Impl {
     std::optional<kvstore::MembershipWatch> membership;
     std::optional<SelfRepair> repair;
     std::optional<base::Timer> snapshots;
-    base::Guarded<std::string> snapshot_error;
     std::unique_ptr<SnapshotUploader> uploader;
     std::unique_ptr<NodeAgent> agent;
     std::stop_source stopping;
