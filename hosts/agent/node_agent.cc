@@ -143,7 +143,7 @@ class Agent final : public NodeAgent {
         const auto ask = [this, request]() -> Found {
             constexpr base::Millis kTimeout{3000};  // a shutdown waits for it
             TRY(const Target voters, voters_target(node_.host, kTimeout));
-            return call_at<etcdserverpb::RangeResponse>(voters, "/etcdserverpb.KV/Range", request);
+            return voters.call(request);
         };
         auto start = [&](base::UniqueFunction<void(Found)> resolve) {
             pool(Queue::kSlow).submit([ask, done = std::move(resolve)]() mutable { done(ask()); });

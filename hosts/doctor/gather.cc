@@ -114,9 +114,8 @@ class Gatherer {
     }
 
     base::Result<Target> store_of(const ClusterNode& node, base::Millis timeout) const {
-        TRY(Target store, host_target(host_, {node.client_url}));
-        store.timeout = timeout;
-        return store;
+        TRY(const Target store, host_target(host_, {node.client_url}));
+        return store.within(timeout);
     }
 
     base::Result<NodeReport> report_of(const ClusterNode& node, base::Millis timeout) const {
@@ -132,8 +131,7 @@ class Gatherer {
 
     base::Result<StoreStatus> status_of(const ClusterNode& node, base::Millis timeout) const {
         TRY(const Target store, store_of(node, timeout));
-        TRY(const auto s, call_at<pb::StatusResponse>(store, "/etcdserverpb.Maintenance/Status",
-                                                      pb::StatusRequest()));
+        TRY(const auto s, store.call(pb::StatusRequest()));
         return StoreStatus{.cluster = fmt::format("{:x}", s.header().cluster_id()),
                            .id = s.header().member_id(),
                            .leader = s.leader(),
@@ -217,11 +215,9 @@ class Gatherer {
             std::ranges::count(members_, host_.name(), &MemberFacts::name) > 0)
             return false;
         const auto store = store_of(current->node, prober_.time_left() / 2);
-        const auto list = store ? members_of(*store) : store.error();
-        return list && std::ranges::none_of(list->members(), [this](const pb::Member& m) {
-                   return m.name() == host_.name() ||
-                          std::ranges::count(m.peerurls(), host_.peer_url()) > 0;
-               });
+        const auto list = store ? current_members(*store) : store.error();
+        return list && list->find(&ClusterNode::name, host_.name()) == nullptr &&
+               list->find(&ClusterNode::peer_url, host_.peer_url()) == nullptr;
     }
 
     // Members that do not respond to this node may have a quorum without it. The cure can delete
@@ -239,8 +235,7 @@ class Gatherer {
         TRY(const Target store, store_of(node, prober_.time_left()));
         pb::HashKVRequest request;
         request.set_revision(revision);
-        TRY(const auto h,
-            call_at<pb::HashKVResponse>(store, "/etcdserverpb.Maintenance/HashKV", request));
+        TRY(const auto h, store.call(request));
         return DataHash{h.hash(), h.compact_revision()};
     }
 
@@ -248,7 +243,7 @@ class Gatherer {
     base::Result<std::vector<std::string>> activities_at(const ClusterNode& node,
                                                          const char* prefix) const {
         TRY(const Target store, store_of(node, prober_.time_left()));
-        StoreSession session(store, store.timeout);
+        StoreSession session(store);
         TRY(const KeyValues found, read_prefix(session, prefix));
         std::vector<std::string> out;
         for (const auto& [name, kv] : found)

@@ -77,12 +77,9 @@ class LocalDoctor {
         if (!out.is_running) return out;
         const std::string url = cluster_.member_url(m, "client");
         const base::Millis timeout = prober_.time_left() * 3 / 10;
-        out.store = {.endpoints = {net::Endpoint::parse(url).value()},
-                     .tls = cluster_.admin_tls(),
-                     .timeout = timeout};
+        out.store = cluster_.store(m).within(timeout);
         // With authentication on, this may be rejected by a healthy member.
-        out.status = call_at<pb::StatusResponse>(out.store, "/etcdserverpb.Maintenance/Status",
-                                                 pb::StatusRequest());
+        out.status = out.store.call(pb::StatusRequest());
         if (!responds(out)) return out;
         out.process = fetch_process_status(out.store);
         out.quorum = http_get(url + "/readyz/linearizable_read", prober_.server.tls, timeout);
@@ -230,7 +227,7 @@ class LocalDoctor {
 
     base::Result<std::vector<std::string>> activities_under(const char* prefix) const {
         const auto member = std::ranges::find_if(members_, [](auto& m) { return bool(m.quorum); });
-        StoreSession session(member->store, prober_.time_left());
+        StoreSession session(member->store.within(prober_.time_left()));
         TRY(const KeyValues found, read_prefix(session, prefix));
         std::vector<std::string> out;
         for (const auto& [name, kv] : found)
@@ -271,8 +268,7 @@ class LocalDoctor {
             if (!m.quorum || !m.status) continue;
             m.store.timeout = prober_.time_left();
             Fact<pb::HashKVResponse> hash;
-            hash =
-                call_at<pb::HashKVResponse>(m.store, "/etcdserverpb.Maintenance/HashKV", request);
+            hash = m.store.call(request);
             if (!checks_.has_scan(hash, "the data of " + m.name)) continue;
             hashes[std::to_string(hash->hash())].push_back(m.name);
             compactions.insert(hash->compact_revision());

@@ -72,11 +72,4 @@ base::Result<hosts::Keyring> stored_keyring(const MasterHost& host,
 base::Result<hosts::Keyring> change_keyring(
     const MasterHost& host, const std::function<base::Status(hosts::Keyring*)>& change, const std::string& new_cluster_key = {});
 
-// The response behind current_members().
-inline base::Result<etcdserverpb::MemberListResponse> members_of(const Target& store) {
-    etcdserverpb::MemberListRequest request;
-    request.set_linearizable(true);
-    return store.call(request);
-}
-
 }  // namespace tools

@@ -9,12 +9,10 @@
 #include "base/sha256.h"
 #include "hosts/node/host_store.h"
 #include "hosts/system/http_call.h"
-#include "kvstore/proto/rpc.pb.h"
 
 namespace tools {
 
 namespace json = boost::json;
-namespace pb = etcdserverpb;
 
 namespace {
 
@@ -48,15 +46,9 @@ base::Result<json::value> open_node_message(const hosts::HostFiles& files,
 base::Result<std::vector<ClusterNode>> list_nodes(const MasterHost& host,
                                                   const std::string& client_url,
                                                   base::Millis timeout) {
-    TRY(Target store, host_target(host, {client_url}));
-    store.timeout = timeout;
-    TRY(const auto list, call_at<pb::MemberListResponse>(store, "/etcdserverpb.Cluster/MemberList",
-                                                         pb::MemberListRequest()));
-    std::vector<ClusterNode> out;
-    for (const auto& m : list.members())
-        out.push_back({m.name().empty() ? fmt::format("{:x}", m.id()) : m.name(),
-                       m.clienturls().empty() ? "" : m.clienturls(0),
-                       m.peerurls().empty() ? "" : m.peerurls(0), m.id(), m.islearner()});
+    TRY(const Target store, host_target(host, {client_url}));
+    TRY(Membership list, known_members(store.within(timeout)));
+    std::vector<ClusterNode> out = std::move(list.nodes);
     if (out.empty()) return base::unavailable(client_url + " has not received the membership yet");
     std::ranges::sort(out, {}, &ClusterNode::name);
     return out;

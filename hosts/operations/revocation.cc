@@ -22,7 +22,6 @@
 
 namespace tools {
 
-namespace pb = etcdserverpb;
 namespace json = boost::json;
 
 namespace {
@@ -32,24 +31,23 @@ constexpr base::Millis kApplyTimeout{90'000};
 constexpr base::Millis kListenersReload{3000};
 
 struct MemberKeyring {
-    pb::Member member;
+    ClusterNode member;
     std::string public_key;
     std::int64_t serial = 0;  // of the keyring that it has applied
 };
 
 // From the member itself: the holder of a lost node's disk can still write to the datastore.
-base::Result<MemberKeyring> query_member(const MasterHost& host, const pb::Member& member) {
+base::Result<MemberKeyring> query_member(const MasterHost& host, const ClusterNode& member) {
     base::Result<base::ProcessStatus> process =
-        base::unavailable(fmt::format("{:x} has never started", member.id()));
-    if (!member.clienturls().empty())
-        process =
-            fetch_process_status(member.clienturls(0), host.tls().client(), base::Millis(5000));
+        base::unavailable(fmt::format("{:x} has never started", member.id));
+    if (!member.client_url.empty())
+        process = fetch_process_status(member.client_url, host.tls().client(), base::Millis(5000));
     if (!process)
         return base::unavailable(
-            fmt::format("member {} does not respond ({})", member.name(), process.error().message));
+            fmt::format("member {} does not respond ({})", member.name, process.error().message));
     if (process->keyring)
         return MemberKeyring{member, process->keyring->public_key, process->keyring->serial};
-    return base::unimplemented("member " + member.name() +
+    return base::unimplemented("member " + member.name +
                                (process->has_all_conditions
                                     ? " has not applied its keyring yet; see coxctl doctor"
                                     : " runs a release without revocation, or disables the metric "
@@ -63,10 +61,10 @@ class KeyringChange {
                                              const std::vector<std::string>& lost = {}) {
         TRY_VOID(host.check_not_standby());
         TRY(const Target store, host_target(host));
-        TRY(const auto list, members_of(store));
+        TRY(const auto list, current_members(store));
         KeyringChange out(host);
-        for (const auto& member : list.members()) {
-            if (std::ranges::count(lost, member.name()) > 0) continue;
+        for (const auto& member : list.nodes) {
+            if (std::ranges::count(lost, member.name) > 0) continue;
             auto state = query_member(host, member);
             if (state)
                 out.members_.push_back(std::move(*state));
@@ -94,7 +92,7 @@ class KeyringChange {
             const auto applied = retry_verbosely(kApplyTimeout, [&]() -> base::Status {
                 TRY(const auto now, query_member(host_, known.member));
                 if (now.serial >= keyring.serial) return {};
-                return base::unavailable("see the log of member " + known.member.name());
+                return base::unavailable("see the log of member " + known.member.name);
             });
             if (!applied)
                 return applied.error().with_context("the change is stored but not yet in force");
@@ -191,12 +189,12 @@ base::Status distrust_old_cas(const MasterHost& host, const KeyringChange& chang
 base::Result<std::string> plan_new_keys(const MasterHost& host,
                                         const std::vector<std::string>& lost) {
     TRY(const Target store, host_target(host));
-    TRY(const auto list, members_of(store));
+    TRY(const auto list, current_members(store));
     std::string plan;
     for (const auto& name : lost) {
         if (name == host.name())
             return base::invalid_argument(name + " is this node; run the command on another one");
-        if (std::ranges::count(list.members(), name, &pb::Member::name) == 0)
+        if (list.find(&ClusterNode::name, name) == nullptr)
             return base::not_found("the cluster has no member " + name +
                                    "; if it is already removed, run coxctl revoke keys");
         plan += "remove member " + name + "\n";
@@ -206,12 +204,11 @@ base::Result<std::string> plan_new_keys(const MasterHost& host,
 
 base::Status remove_lost_members(const MasterHost& host, const std::vector<std::string>& lost) {
     TRY(const Target store, host_target(host));
-    TRY(const auto list, members_of(store));
-    for (const auto& member : list.members()) {
-        if (std::ranges::count(lost, member.name()) == 0) continue;
-        TRY_VOID(
-            retry_for(base::Millis(15'000), [&] { return remove_member(store, member.id()); }));
-        say("removed {} from the cluster", member.name());
+    TRY(const auto list, current_members(store));
+    for (const auto& member : list.nodes) {
+        if (std::ranges::count(lost, member.name) == 0) continue;
+        TRY_VOID(retry_for(base::Millis(15'000), [&] { return remove_member(store, member.id); }));
+        say("removed {} from the cluster", member.name);
     }
     return {};
 }
@@ -238,7 +235,7 @@ base::Result<hosts::Keyring> replace_keys(const MasterHost& host, const KeyringC
 // The API servers create and publish a new one when they start.
 base::Status discard_front_proxy_ca(const MasterHost& host) {
     TRY(const Target target, host_target(host));
-    StoreSession store(target, target.timeout);
+    StoreSession store(target);
     TRY_VOID(commit_txn(store, deletion_of_prefix("/coxswain/front-proxy")));
     const json::object patch{{"data", json::object{{kFrontProxyCas, nullptr}}}};
     TRY_VOID(call_api(host, "PATCH", kAuthenticationConfig, patch));

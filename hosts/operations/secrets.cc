@@ -3,57 +3,27 @@
 #include <fmt/format.h>
 
 #include <boost/json.hpp>
-#include <future>
 
 #include "hosts/engine/joint_change.h"
 #include "hosts/node/host_store.h"
 #include "hosts/node/member_warning.h"
 #include "hosts/operations/separate_hosts.h"
 #include "hosts/system/progress.h"
+#include "hosts/system/table.h"
+#include "kvstore/admin/store_session.h"
 #include "kvstore/proto/rpc.pb.h"
 
 namespace tools {
 namespace {
 
-// Blocking calls that share one connection.
-class StoreConnection {
-  public:
-    explicit StoreConnection(const Target& target) {
-        loop_.start();
-        loop_.run_and_wait([&] { channel_.emplace(loop_, target.channel()); });
-    }
-    ~StoreConnection() {
-        loop_.run_and_wait([this] { channel_.reset(); });
-    }
-    StoreConnection(const StoreConnection&) = delete;
-    StoreConnection& operator=(const StoreConnection&) = delete;
-
-    base::Result<std::string> call(const char* path, const std::string& request) {
-        std::promise<base::Result<std::string>> promise;
-        auto response = promise.get_future();
-        loop_.run_and_wait([&] {
-            channel_->call_async(path, request, base::Millis(15'000), {},
-                                 [done = std::move(promise)](base::Result<std::string> r) mutable {
-                                     done.set_value(std::move(r));
-                                 });
-        });
-        return response.get();
-    }
-
-  private:
-    base::Loop loop_{"secrets"};
-    std::optional<net::GrpcChannel> channel_;
-};
-
 // An earlier release would report encrypted Secrets as absent. Standbys count too.
 base::Status check_members_support_encryption(const Target& store) {
-    TRY(const auto list, members_of(store));
-    for (const auto& member : list.members()) {
-        const std::string name =
-            member.name().empty() ? fmt::format("{:x}", member.id()) : member.name();
+    TRY(const auto list, current_members(store));
+    for (const auto& member : list.nodes) {
+        const std::string& name = member.name;
         base::Result<base::ProcessStatus> process = base::unavailable("it has not started");
-        if (!member.clienturls().empty())
-            process = fetch_process_status(member.clienturls(0), store.tls, store.timeout);
+        if (!member.client_url.empty())
+            process = fetch_process_status(member.client_url, store.tls, store.timeout);
         if (!process)
             return base::unavailable(fmt::format(
                 "cannot check that member {} supports encryption at rest ({}); start or remove it",
@@ -68,9 +38,9 @@ base::Status check_members_support_encryption(const Target& store) {
 
 SecretsCluster secrets_cluster_at(const Target& store) {
     SecretsCluster cluster;
-    cluster.call = [connection = std::make_shared<StoreConnection>(store)](
-                       const char* path, const std::string& request) {
-        return connection->call(path, request);
+    cluster.call = [session = std::make_shared<StoreSession>(store.within(base::Millis(15'000)))](
+                       const char* path, std::string request) {
+        return session->begin(path, std::move(request)).get();
     };
     cluster.check_members = [store] { return check_members_support_encryption(store); };
     cluster.report = [](const std::string& line) { say("{}", line); };
@@ -117,9 +87,10 @@ base::Status print_keys_and_counts(const SecretsCluster& cluster, const hosts::S
     }
     fmt::print("encryption: {}\n", state);
     if (encrypts) fmt::print("key: {}\n", key);
-    fmt::print("{:<36} {:>8}\n", "STORED AS", "SECRETS");
+    Table table({"STORED AS", "SECRETS"});
     for (const auto& [storage, count] : counts)
-        fmt::print("{:<36} {:>8}\n", storage, count);
+        table.add(storage, count);
+    table.print();
     say("If --encryption-provider-config encrypts Secrets, writes use its provider instead of the "
         "cluster's keys.");
     return {};

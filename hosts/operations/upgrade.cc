@@ -76,11 +76,7 @@ class Upgrade final : public RollingChange {
                          bool members_only) const {
         const ClusterNode& node = wanted.node;
         TRY(const auto peer, net::Endpoint::parse(node.peer_url));
-        const std::string script =
-            fmt::format("export NODE_NAME={} NODE_ADDRESS={}\n{}", shell_word(node.name),
-                        shell_word(peer.host), command);
-        // NOLINTNEXTLINE(bugprone-command-processor): it is the operator's own shell command.
-        if (std::system(script.c_str()) != 0)
+        if (!run_user_command(command, {{"NODE_NAME", node.name}, {"NODE_ADDRESS", peer.host}}))
             return base::unavailable("the command failed for " + node.name);
         const auto deadline = std::chrono::steady_clock::now() + options_.timeout;
         TRY_VOID(retry_verbosely(options_.timeout, [&]() -> base::Status {

@@ -66,10 +66,4 @@ bool is_learners(const base::Error& refusal);
 // Whether the user's token has expired, or predates a change of the users. Signing in cures both.
 bool is_stale_token(const base::Error& error);
 
-// The same as target.call(request).
-template <class Response, class Request>
-base::Result<Response> call_at(const Target& target, const char*, const Request& request) {
-    return target.call(request);
-}
-
 }  // namespace tools

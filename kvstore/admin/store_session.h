@@ -15,7 +15,6 @@ namespace tools {
 class StoreSession {
   public:
     explicit StoreSession(Target target);
-    StoreSession(const Target& target, base::Millis time) : StoreSession(target.within(time)) {}
     ~StoreSession();
     StoreSession(const StoreSession&) = delete;
     StoreSession& operator=(const StoreSession&) = delete;

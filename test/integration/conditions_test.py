@@ -9,12 +9,11 @@ import urllib.error
 import urllib.request
 from typing import Any
 
-import https_server
 from fake_kms import FakeKms
-from harness import COXSWAIN, contains, equal, eventually, free_port, kubectl, main
-from host_cluster import ROOT, Node, replaced, start
+from harness import COXSWAIN, contains, equal, eventually, free_port, https_server, kubectl, main
+from harness.loopback import ROOT, LoopbackHost, replaced, start
 
-a = Node("a", 11)
+a = LoopbackHost("a", 11)
 SECRET = "text-that-must-not-leak"
 # No decision may depend on these.
 DISABLED = "[coxswain_keyring_serial, coxswain_build_info, coxswain_raft_repairing, coxswain_secrets_encryption_keys]"
@@ -43,14 +42,14 @@ def create(version: str, kind: str, name: str, check: bool = True, **fields: Any
     return a.kubectl("create", "--validate=false", "-f-", stdin=text, check=check)
 
 
-def begin(node: Node, files: dict[str, Any], *settings: str) -> None:
+def begin(node: LoopbackHost, files: dict[str, Any], *settings: str) -> None:
     for name, content in files.items():
         (ROOT / name).write_text(content if isinstance(content, str) else json.dumps(content))
     (ROOT / "spec.yaml").write_text("\n".join(settings) + "\n")
     start([node], "--config", ROOT / "spec.yaml")
 
 
-def finding(node: Node, kind: str) -> dict[str, str]:
+def finding(node: LoopbackHost, kind: str) -> dict[str, str]:
     """Waits for the finding of the condition of that type."""
     wanted = [node.name, kind]
     found = eventually(kind, lambda: [f for f in node.findings() if f["subject"].split()[:2] == wanted], 60, 0.3)
@@ -175,7 +174,7 @@ def a_file_that_does_not_reload() -> None:
 
 
 def a_blocking_audit_webhook() -> None:
-    b = Node("b", 12)
+    b = LoopbackHost("b", 12)
     rules = [{"level": "None", "nonResourceURLs": ["/readyz*", "/livez*"]}, {"level": "Metadata"}]
     collector = {
         "clusters": [{"name": "c", "cluster": {"server": URL + "/audit", "certificate-authority-data": CA}}],

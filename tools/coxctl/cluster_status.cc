@@ -8,6 +8,7 @@
 
 #include "hosts/node/host_store.h"
 #include "hosts/system/shell.h"
+#include "hosts/system/table.h"
 #include "kvstore/proto/rpc.pb.h"
 
 namespace tools {
@@ -83,21 +84,18 @@ void print_status_table(const Cluster& cluster, const boost::json::value& status
     const auto text = [](const boost::json::value& object, const char* key) {
         return std::string(object.at(key).as_string());
     };
-    constexpr const char* kMemberRow = "{:<8} {:<18} {:<8} {:<8} {:<8} {:<10} {}\n";
-    fmt::print(kMemberRow, "NAME", "ID", "PID", "HEALTHY", "LEADER", "REVISION", "API");
+    Table members({"NAME", "ID", "PID", "HEALTHY", "LEADER", "REVISION", "API"});
     for (const auto& member : status.at("members").as_array())
-        fmt::print(kMemberRow, text(member, "name"), text(member, "id"),
-                   member.at("pid").as_int64(), member.at("healthy").as_bool() ? "yes" : "no",
-                   member.at("leader").as_bool() ? "yes" : "no", member.at("revision").as_int64(),
-                   text(member, "api"));
+        members.add(text(member, "name"), text(member, "id"), member.at("pid").as_int64(),
+                    member.at("healthy").as_bool() ? "yes" : "no",
+                    member.at("leader").as_bool() ? "yes" : "no", member.at("revision").as_int64(),
+                    text(member, "api"));
+    members.print();
     if (const auto& processes = status.at("processes").as_array(); !processes.empty()) {
-        constexpr const char* kProcessRow = "{:<15} {:<8} {}\n";
-        fmt::print("\n");
-        fmt::print(kProcessRow, "PROCESS", "PID", "STATE");
+        Table table({"PROCESS", "PID", "STATE"});
         for (const auto& process : processes)
-            fmt::print(kProcessRow, text(process, "name"), process.at("pid").as_int64(),
-                       text(process, "state"));
-        fmt::print("\n");
+            table.add(text(process, "name"), process.at("pid").as_int64(), text(process, "state"));
+        fmt::print("\n{}\n", table.text());
     }
     if (cluster.has_haproxy())
         fmt::print("haproxy  {} (pid {})\n", cluster.api_url(), cluster.daemon("haproxy").pid());
@@ -111,12 +109,7 @@ bool has_quorum(const Cluster& cluster, const ClusterReport& report) {
     if (2 * report.responding > cluster.members().size()) return true;
     if (report.healthy == nullptr) return false;
     // Either the membership has changed, or this member has not noticed the loss yet.
-    const auto endpoint = net::Endpoint::parse(cluster.member_url(*report.healthy, "client"));
-    Target store;
-    store.endpoints = {endpoint.value()};
-    store.tls = cluster.admin_tls();
-    store.timeout = std::chrono::seconds(1);
-    return members_of(store).has_value();
+    return current_members(cluster.store(*report.healthy).within(base::Millis(1000))).has_value();
 }
 
 // A member that is not separate has its API server for as long as it runs.

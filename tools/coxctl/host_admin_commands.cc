@@ -23,13 +23,13 @@
 #include "hosts/operations/secrets.h"
 #include "hosts/system/shell.h"
 #include "hosts/objects/cluster_profile.h"
+#include "hosts/system/table.h"
 #include "kvstore/proto/rpc.pb.h"
 #include "tools/coxctl/host_commands.h"
 #include "tools/coxctl/store_client.h"
 
 namespace tools {
 
-namespace pb = etcdserverpb;
 namespace json = boost::json;
 
 namespace {
@@ -63,8 +63,8 @@ base::Status create_token() {
     TRY_VOID(host.check_not_standby());
     if (!flags.replaces.empty()) {
         TRY(const Target store, host_target(host));
-        TRY(const auto list, members_of(store));
-        if (std::ranges::count(list.members(), flags.replaces, &pb::Member::name) == 0)
+        TRY(const auto list, current_members(store));
+        if (list.find(&ClusterNode::name, flags.replaces) == nullptr)
             return base::invalid_argument(
                 "--replace " + shell_word(flags.replaces) +
                 ": the cluster has no such member; coxctl member list shows the names");
@@ -185,7 +185,7 @@ base::Status certs_status() {
                                         {"file", row.file}});
         return print_json(json::object{{"certificates", std::move(list)}}), base::Status();
     }
-    fmt::print("{:<22} {:<30} {:<22} {:>6}  {}\n", "WHAT", "NAME", "ENDS", "DAYS", "FILE");
+    Table table({"WHAT", "NAME", "ENDS", "DAYS", "FILE"});
     // Scripts compare the JSON values, so only the table has the usual terms.
     const auto role = [](std::string_view what) -> std::string_view {
         if (what == "authority of masters") return "cluster CA";
@@ -193,8 +193,8 @@ base::Status certs_status() {
         return what == "master" ? "control-plane node" : what;
     };
     for (const auto& row : rows)
-        fmt::print("{:<22} {:<30} {:<22} {:>6}  {}\n", role(row.what), row.info.common_name,
-                   end(row), days(row), row.file);
+        table.add(role(row.what), row.info.common_name, end(row), days(row), row.file);
+    table.print();
     return {};
 }
 
@@ -319,17 +319,16 @@ base::Result<RunbookFacts> runbook_facts() {
     facts.state = host.state();
     facts.has_vip = !host.config().value_or(Config()).store.vip.empty();
     TRY(const Target store, host_target(host));
-    const auto list = call_at<pb::MemberListResponse>(store, "/etcdserverpb.Cluster/MemberList",
-                                                      pb::MemberListRequest());
+    const auto list = known_members(store);
     if (!list) {
         fmt::print(stderr,
                    "cannot list the datastore members; the runbook covers only this node\n");
         (host.is_standby() ? facts.standbys : facts.masters) = {{host.name(), host.peer_url()}};
         return facts;
     }
-    for (const auto& m : list->members())
-        if (!m.name().empty() && m.peerurls_size() > 0)
-            (m.islearner() ? facts.standbys : facts.masters).push_back({m.name(), m.peerurls(0)});
+    for (const ClusterNode& m : list->nodes)
+        if (m.name != fmt::format("{:x}", m.id) && !m.peer_url.empty())
+            (m.is_learner ? facts.standbys : facts.masters).push_back({m.name, m.peer_url});
     std::ranges::sort(facts.masters, {}, &RunbookFacts::Master::name);
     std::ranges::sort(facts.standbys, {}, &RunbookFacts::Master::name);
     if (host.is_standby() && !facts.masters.empty()) facts.host = facts.masters[0].name;
