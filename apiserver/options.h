@@ -10,6 +10,7 @@
 #include "apiserver/audit/options.h"
 #include "apiserver/auth/options.h"
 #include "apiserver/auth/service_account_tokens.h"
+#include "apiserver/defaults.h"
 #include "apiserver/external/egress.h"
 #include "apiserver/flow/options.h"
 #include "apiserver/proxy/kubelets.h"
@@ -32,10 +33,10 @@ struct ApiServerOptions {
     std::shared_ptr<const AdmissionConfig> admission;  // null: the defaults
     // Admission::service_ranges.
     std::vector<api::AddressRange> service_ranges = *api::parse_ranges(api::kDefaultServiceRange);
-    base::Millis event_ttl = std::chrono::hours(1);
+    base::Millis event_ttl = kDefaultEventTtl;
     AuthenticationOptions authentication;
     AuthorizationOptions authorization;
-    bool anonymous = true;
+    bool anonymous = kAllowsAnonymousByDefault;
     // Clear text on loopback for benchmarks: there are no certificates, so everybody is an
     // administrator.
     bool insecure = false;

@@ -11,6 +11,7 @@
 
 #include "api/proto/coordination_v1.pb.h"
 #include "client/client.h"
+#include "client/election_defaults.h"
 
 namespace api {
 
@@ -22,10 +23,10 @@ struct LeaderElectionOptions {
     std::string namespace_name = "kube-system";
     std::string name;
     std::string identity;
-    base::Millis lease{15 * 1000};
+    base::Millis lease = kDefaultLease;
     // Leading ends when the lease was not renewed for so long; less than `lease`.
-    base::Millis renew_deadline{10 * 1000};
-    base::Millis retry{2 * 1000};
+    base::Millis renew_deadline = kDefaultRenewDeadline;
+    base::Millis retry = kDefaultRetry;
     IsGone is_gone;  // none: only the lease's end tells
 };
 

@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "base/jws.h"
+#include "client/election_defaults.h"
 #include "client/leader_election.h"
 #include "controllers/auth/certificates.h"
 #include "controllers/network/address_blocks.h"
@@ -19,16 +20,16 @@ namespace controllers {
 
 struct ManagerOptions {
     std::string identity;  // unique among the masters
-    base::Millis lease{15 * 1000};
-    base::Millis renew_deadline{10 * 1000};
-    base::Millis retry{2 * 1000};
+    base::Millis lease = api::kDefaultLease;
+    base::Millis renew_deadline = api::kDefaultRenewDeadline;
+    base::Millis retry = api::kDefaultRetry;
     api::IsGone is_gone;
     std::shared_ptr<api::Client> election_client;  // see api::Elected
     // The client that acts as a service account in kube-system, on the manager's loop; the same one
     // for each call with a name. Null: every controller uses the manager's own client.
     std::function<std::shared_ptr<api::Client>(std::string_view account)> service_account_client;
     // A node whose lease was not renewed for so long counts as lost.
-    base::Millis node_grace{50 * 1000};
+    base::Millis node_grace = kDefaultNodeGrace;
     // How long a controller waits for the caches that it can work without.
     base::Millis cache_sync_grace{30 * 1000};
     // Whether caches trim and serialize objects (cache_options.h). Otherwise they share those of an

@@ -29,6 +29,8 @@ struct AutoscalerOptions {
     std::chrono::seconds initial_readiness_delay{30};
 };
 
+inline constexpr std::chrono::seconds kDefaultNodeGrace{50};
+inline constexpr int kDefaultMaskV4 = 24, kDefaultMaskV6 = 64;  // of a node's pod CIDRs
 inline constexpr base::Millis kDefaultSigningDuration = std::chrono::hours(24 * 365);
 
 struct Settings {

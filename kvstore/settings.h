@@ -1,10 +1,15 @@
 #pragma once
 // The numbers that an operator chooses for a member, with their defaults.
 
+#include <chrono>
 #include <cstddef>
 #include <cstdint>
 
 namespace kvstore {
+
+// Of the etcd API.
+inline constexpr std::chrono::milliseconds kDefaultProgressInterval = std::chrono::minutes(10);
+inline constexpr int kDefaultBcryptCost = 10;
 
 struct Settings {
     std::size_t max_request_bytes = 1536 << 10;  // 1.5 MiB, as etcd

@@ -6,6 +6,7 @@
 #include <memory>
 #include <string>
 
+#include "client/election_defaults.h"
 #include "client/leader_election.h"
 #include "scheduler/configuration.h"
 
@@ -15,9 +16,9 @@ struct SchedulerOptions {
     std::string identity;  // unique among the masters
     // Its profiles' names are the pods' spec.schedulerName.
     Configuration configuration = default_configuration();
-    base::Millis lease{15 * 1000};
-    base::Millis renew_deadline{10 * 1000};
-    base::Millis retry{2 * 1000};
+    base::Millis lease = api::kDefaultLease;
+    base::Millis renew_deadline = api::kDefaultRenewDeadline;
+    base::Millis retry = api::kDefaultRetry;
     api::IsGone is_gone;
     std::shared_ptr<api::Client> election_client;  // see api::Elected
     // Unschedulable pods are tried again at least so often.

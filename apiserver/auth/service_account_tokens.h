@@ -11,6 +11,7 @@
 
 #include "api/service_account.h"
 #include "apiserver/auth/user.h"
+#include "apiserver/defaults.h"
 #include "base/coro.h"
 #include "base/jws.h"
 #include "base/shared_cache.h"
@@ -26,7 +27,7 @@ struct TokenSettings {
     std::string jwks_uri;                // empty: this server's
     std::int64_t max_expiration_seconds = 0;  // 0: none
     // Tokens that are mounted by default hold a year, for clients that read them only once.
-    bool extend_expiration = true;
+    bool extend_expiration = kExtendsTokensByDefault;
     std::string signing_endpoint;  // a Unix socket, instead of signing_key and keys
 };
 

@@ -15,6 +15,7 @@
 #include "api/object.h"
 #include "apiserver/auth/user.h"
 #include "apiserver/cache/object_cache.h"
+#include "apiserver/defaults.h"
 #include "client/client.h"
 #include "kvstore/client.h"
 
@@ -187,7 +188,7 @@ class Registry {
     std::int64_t lease_id_ = 0;
     std::size_t events_written_ = 0;
     base::SteadyTime lease_renew_at_{};
-    base::Millis event_ttl_ = std::chrono::hours(1);
+    base::Millis event_ttl_ = kDefaultEventTtl;
 };
 
 }  // namespace apiserver

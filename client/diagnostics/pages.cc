@@ -31,16 +31,6 @@ std::map<std::string, std::string>& process_flags() {
     return *flags;
 }
 
-// Flags that name a file with a secret are shown, since they hold only its path.
-bool is_secret_flag(std::string_view name, std::string_view value) {
-    constexpr std::string_view kEndings[] = {"token", "password", "secret", "join-user"};
-    const bool has_url_credentials =
-        (name == "https-proxy" || value.find("://") < value.rfind('@')) &&
-        value.rfind('@') != value.npos;
-    return has_url_credentials ||
-           std::ranges::any_of(kEndings, [&](auto ending) { return name.ends_with(ending); });
-}
-
 std::vector<std::string> split_trimmed(std::string_view text, char separator) {
     std::vector<std::string> out;
     boost::split(out, text, [&](char c) { return c == separator; });
@@ -175,8 +165,6 @@ void add_build_info(const std::string& version, base::Registry* registry) {
 }
 
 void set_process_flags(std::map<std::string, std::string> flags) {
-    for (auto& [name, value] : flags)
-        if (!value.empty() && is_secret_flag(name, value)) value = "CLASSIFIED";
     process_flags() = std::move(flags);
 }
 

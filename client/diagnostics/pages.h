@@ -52,7 +52,8 @@ std::map<std::string, std::string> build_info(const std::string& binary);
 // Adds kubernetes_build_info.
 void add_build_info(const std::string& version, base::Registry* registry);
 
-// Records this process's flags for /flagz, without their secrets. Call it before other threads run.
+// Records this process's flags for /flagz. They must hold no secret. Call it before other threads
+// run.
 void set_process_flags(std::map<std::string, std::string> flags);
 
 // Text, or a config.k8s.io object if the Accept header asks for one. Otherwise 406.

@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "base/result.h"
+#include "controllers/settings.h"
 #include "kinds/addresses.h"
 
 namespace controllers {
@@ -42,8 +43,8 @@ class AddressBlocks {
 // What kube-controller-manager's flags say of nodes' addresses.
 struct NodeRangeFlags {
     std::vector<std::string> cidrs;  // --cluster-cidr
-    int mask_v4 = 24;                // --node-cidr-mask-size-ipv4
-    int mask_v6 = 64;
+    int mask_v4 = kDefaultMaskV4;    // --node-cidr-mask-size-ipv4
+    int mask_v6 = kDefaultMaskV6;
     std::string services;  // --service-cluster-ip-range: no node's
 };
 // One range, or one of each family. InvalidArgument names the flag.

@@ -24,6 +24,7 @@ StartLimitIntervalSec=0
 Type=notify
 ExecStart={program} server --config {config}
 Restart=always
+RestartPreventExitStatus=78
 RestartSec=1
 TimeoutStartSec=infinity
 TimeoutStopSec=60

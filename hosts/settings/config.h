@@ -13,8 +13,10 @@
 #include "apiserver/admission/options.h"
 #include "apiserver/audit/options.h"
 #include "apiserver/auth/options.h"
+#include "apiserver/defaults.h"
 #include "apiserver/encryption/options.h"
 #include "apiserver/flow/options.h"
+#include "client/election_defaults.h"
 #include "controllers/settings.h"
 #include "hosts/keys/keyring.h"
 #include "hosts/settings/role_serving.h"
@@ -57,8 +59,8 @@ struct StoreConfig {
     bool client_cert_auth = true;
     std::string client_crl;
     std::int64_t auth_token_ttl = 300;  // seconds
-    int bcrypt_cost = 10;
-    base::Millis progress_interval = std::chrono::minutes(10);
+    int bcrypt_cost = kvstore::kDefaultBcryptCost;
+    base::Millis progress_interval = kvstore::kDefaultProgressInterval;
     // For the members' port, where it has certificates of its own.
     net::TlsFiles peer_tls;
     std::string peer_crl;
@@ -83,7 +85,7 @@ struct ApiConfig {
     std::string endpoint_reconciler = "lease";
     std::string token_file;
     std::string client_ca;  // of users who have nothing to do with the store
-    bool anonymous = true;
+    bool anonymous = apiserver::kAllowsAnonymousByDefault;
     // Of the API port, and for --store. Empty: the process's own files.
     std::string serving_certificate;
     std::string serving_key;
@@ -104,7 +106,7 @@ struct ApiConfig {
     std::vector<std::string> no_proxy;
     std::uint16_t proxy_protocol_port = 0;
     std::vector<std::string> proxy_protocol_sources;
-    std::chrono::milliseconds event_ttl = std::chrono::hours(1);
+    std::chrono::milliseconds event_ttl = apiserver::kDefaultEventTtl;
     unsigned workers = 0;  // 0: by the number of cores
     apiserver::audit::Options audit;
     apiserver::encryption::Options encryption;
@@ -122,7 +124,7 @@ struct ApiConfig {
     std::vector<std::string> api_audiences;
     std::string service_account_jwks_uri;
     std::string service_account_max_expiration = "0s";
-    bool service_account_extend_expiration = true;
+    bool service_account_extend_expiration = apiserver::kExtendsTokensByDefault;
     std::vector<std::string> enabled_admission;
     std::vector<std::string> disabled_admission;
     std::string service_range = api::kDefaultServiceRange;
@@ -155,17 +157,17 @@ struct ControllersConfig {
     // Ranges of addresses for the pods of each node.
     bool allocate_node_cidrs = false;
     std::vector<std::string> cluster_cidrs;
-    int node_mask_v4 = 24;
-    int node_mask_v6 = 64;
+    int node_mask_v4 = controllers::kDefaultMaskV4;
+    int node_mask_v6 = controllers::kDefaultMaskV6;
     int node_mask = 0;  // if given, it has replaced both
 };
 
 // Of whatever runs only while it is elected.
 struct ElectionConfig {
-    std::int64_t lease_seconds = 15;
-    std::int64_t renew_seconds = 10;
-    std::int64_t retry_seconds = 2;
-    std::int64_t node_grace_seconds = 50;
+    std::int64_t lease_seconds = api::kDefaultLease.count();
+    std::int64_t renew_seconds = api::kDefaultRenewDeadline.count();
+    std::int64_t retry_seconds = api::kDefaultRetry.count();
+    std::int64_t node_grace_seconds = controllers::kDefaultNodeGrace.count();
     std::string scheduler_config;  // a KubeSchedulerConfiguration; "": the default one
     std::string scheduler_lease = "kube-scheduler";
 };

@@ -45,7 +45,7 @@ std::string shown_value(const SettingDeclaration* setting, const std::string& te
     const bool is_url = setting != nullptr && setting->value.type == "URL";
     const bool has_credentials = text.find('@', is_url ? 0 : text.find("://")) != std::string::npos;
     const bool is_secret = setting != nullptr && setting->traits.is_secret;
-    return is_secret || has_credentials ? "CLASSIFIED" : text;
+    return (is_secret && !text.empty()) || has_credentials ? "CLASSIFIED" : text;
 }
 
 namespace binding {

@@ -174,7 +174,8 @@ base::Status check_not_removed(const std::string& directory, const Identity& ide
     if (!removed || removed->cluster != identity.cluster || removed->id != identity.id) return {};
     return base::Error(base::Code::kFailedPrecondition,
                        "this member was removed from the cluster; to add it again, run coxctl "
-                       "member add and start it with an empty --data-dir");
+                       "member add and start it with an empty --data-dir",
+                       std::make_shared<MemberRemoved>());
 }
 
 }  // namespace tools

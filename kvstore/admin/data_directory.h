@@ -48,5 +48,7 @@ base::Status mark_removed(const std::string& directory, const Identity& identity
 
 // FailedPrecondition after mark_removed() for the same member of the same cluster.
 base::Status check_not_removed(const std::string& directory, const Identity& identity);
+// The detail of that error.
+struct MemberRemoved : base::ErrorDetail {};
 
 }  // namespace tools

@@ -7,6 +7,7 @@
 #include <string>
 
 #include "base/loop.h"
+#include "kvstore/settings.h"
 #include "net/grpc.h"
 
 namespace kvstore {
@@ -22,10 +23,10 @@ struct EtcdServiceOptions {
     std::string spool_directory;
     // Streams opened with `hasleader` end after this long without a leader.
     base::Millis leader_patience{3000};
-    base::Millis progress_interval{600'000};
+    base::Millis progress_interval = kDefaultProgressInterval;
     // Tokens of users are signed by it (kvstore/server/jwt.h); null: simple tokens.
     std::shared_ptr<const Jwt> jwt;
-    int bcrypt_cost = 10;
+    int bcrypt_cost = kDefaultBcryptCost;
 };
 
 // Adds the methods. `loop`, `service` and `node` outlive every call.

@@ -4,11 +4,13 @@
 import contextlib
 import json
 import math
+import os
 import shutil
 import socket
 import struct
 import threading
 from concurrent.futures import ThreadPoolExecutor
+from unittest import mock
 
 from harness import COXCTL, contains, equal, eventually, free_port, grpc, main, run
 from harness.stores import Store, coxctl, endpoints, initial_cluster, root, start_cluster, wait_for_voters
@@ -216,6 +218,9 @@ def a_member_that_was_away_exits_and_stays_down():
     kill(first, second)
     equal(exit_code(away.start()), 1)
     contains(away.said().splitlines()[-1], REMOVED)
+    # systemd's unit does not restart it with this status.
+    with mock.patch.dict(os.environ, NOTIFY_SOCKET=f"{root}/no-socket"):
+        equal(exit_code(away.start()), os.EX_CONFIG)
 
     # With an old disk, it knows only an address that another member has taken since, and there is no quorum.
     first.start()

@@ -5,6 +5,7 @@
 #include <malloc.h>
 #include <pthread.h>
 #include <sys/prctl.h>
+#include <sysexits.h>
 #include <unistd.h>
 
 #include <CLI/CLI.hpp>
@@ -25,6 +26,7 @@
 #include "hosts/node/self_restart.h"
 #include "hosts/settings/trial.h"
 #include "hosts/system/systemd_notify.h"
+#include "kvstore/admin/data_directory.h"
 #include "tools/coxswain/api_role.h"
 #include "tools/coxswain/check_config.h"
 #include "tools/coxswain/config.h"
@@ -55,7 +57,9 @@ int fail(const base::Error& cause) {
     const base::Error error = tools::with_origin(cause, g_given);
     fmt::print(stderr, "coxswain: {}\n", error.message);
     if (g_trial && g_trial->revert(error.message).value_or(false)) tools::restart_after_exit();
-    return 1;
+    // No restart can help. The unit lists this status in RestartPreventExitStatus.
+    const bool is_removed = dynamic_cast<const tools::MemberRemoved*>(error.detail.get()) != nullptr;
+    return is_removed && tools::has_service_manager() ? EX_CONFIG : 1;
 }
 
 void block_signals(sigset_t* set) {
