@@ -25,19 +25,6 @@ base::Result<StoredSpec> read_stored_spec(const MasterHost& host);
 base::Status change_stored_spec(const MasterHost& host,
                                 const std::function<base::Status(StoredSpec*)>& change);
 
-// For hosts/operations/rollout.cc, which names its checks. A name that the table lacks does not
-// compile.
-struct NamedCheck {
-    // NOLINTBEGIN(google-explicit-constructor)
-    NamedCheck(Check given) : check(given) {}
-    consteval NamedCheck(const char* name)
-        : check(std::ranges::find(kCheckRules, std::string_view(name), &CheckRule::name)->check) {}
-    // NOLINTEND(google-explicit-constructor)
-    auto operator<=>(const NamedCheck&) const = default;
-
-    Check check;
-};
-
 class RollingChange : public Operation {
   public:
     // wait_until_healthy() may overrun its deadline by about this much.
@@ -59,7 +46,7 @@ class RollingChange : public Operation {
     base::Status wait_until_healthy(base::SteadyTime deadline, bool members_only = false) const;
 
     const MasterHost& host_;
-    std::set<NamedCheck> ignored_checks_;  // those that the change itself is expected to fail
+    std::set<Check> ignored_checks_;  // those that the change itself is expected to fail
 
   private:
     base::Result<std::vector<MemberState>> check(const std::string& command,

@@ -4,7 +4,6 @@
 #include <fmt/ranges.h>
 
 #include <algorithm>
-#include <boost/json/serialize.hpp>
 
 #include "client/diagnostics/status_json.h"
 #include "hosts/system/http_call.h"
@@ -100,19 +99,6 @@ std::string member_warning(const base::ProcessStatus& process,
                 "the stored objects approach the memory limit: raise --memory-limit, or delete "
                 "objects");
     return fmt::format("{}", fmt::join(warnings, "; "));
-}
-
-std::string member_metrics(const Target& member) {
-    const auto process = fetch_process_status(member);
-    return process ? boost::json::serialize(api::status_json(*process)) : "";
-}
-
-std::string member_version(std::string_view text) {
-    return member_version(api::parse_status_json(text).value_or(base::ProcessStatus()));
-}
-
-std::string member_warning(std::string_view text, const etcdserverpb::StatusResponse& status) {
-    return member_warning(api::parse_status_json(text).value_or(base::ProcessStatus()), status);
 }
 
 }  // namespace tools

@@ -30,9 +30,4 @@ std::string_view member_repair(const base::ProcessStatus& process);
 std::string member_warning(const base::ProcessStatus& process,
                            const etcdserverpb::StatusResponse& status);
 
-// For tools/coxctl/admin_commands.cc, which holds the status as text.
-std::string member_metrics(const Target& member);
-std::string member_version(std::string_view text);
-std::string member_warning(std::string_view text, const etcdserverpb::StatusResponse& status);
-
 }  // namespace tools

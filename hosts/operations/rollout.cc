@@ -147,12 +147,12 @@ class Rollout final : public RollingChange {
         if (begins_upgrade())
             TRY_VOID(add_upgrade_hazards(host_, *in.release, options_.timeout, &plan_.hazards));
         // HAProxy uses the nodes that have its port, and falls back to the usual port if none has.
-        if (!agree_on(from, to, "proxy-protocol-port")) ignored_checks_ = {"backend"};
+        if (!agree_on(from, to, "proxy-protocol-port")) ignored_checks_ = {Check::kBackend};
         // Each router ID has its own holder.
-        if (!agree_on(from, to, "vip-router-id")) ignored_checks_.insert("vrrp");
+        if (!agree_on(from, to, "vip-router-id")) ignored_checks_.insert(Check::kVrrp);
         if (agree_on(from, to, "vip")) return plan_.hazards;
         // The kubeconfigs follow only after the commit.
-        if (from.contains("vip")) ignored_checks_ = {"backend", "endpoint"};
+        if (from.contains("vip")) ignored_checks_ = {Check::kBackend, Check::kEndpoint};
         TRY(const Config wanted, config_of(to));
         const std::string& vip = wanted.store.vip;
         const auto has_it = [&](const auto& n) { return n.second.report.setting("vip") == vip; };

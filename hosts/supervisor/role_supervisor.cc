@@ -184,14 +184,14 @@ struct RoleSupervisor::Impl {
         auto& restarts = restart_counter(s->role);
         while (!is_present || !options.api_ready())
             if (const auto slept = co_await base::sleep_for(10ms); !slept) co_return;
-        for (base::Millis backoff = kFirstBackoff; !tasks.stopping();
-             backoff = std::min(2 * backoff, kMaxBackoff)) {
+        for (base::Retry retry({kFirstBackoff, kMaxBackoff}); !tasks.stopping();) {
             const auto began = std::chrono::steady_clock::now();
             auto failure = co_await run_once(s);
             while (failure && failure->empty())
                 failure = co_await run_once(s);
             if (!failure) co_return;
-            if (std::chrono::steady_clock::now() - began >= kStableRun) backoff = kFirstBackoff;
+            if (std::chrono::steady_clock::now() - began >= kStableRun) retry.start_over();
+            const base::Millis backoff = retry.next_pause();
             restarts.add();
             LOG_ERROR("supervisor", "the {} process {}; restarting it in {} s", s->role.name,
                       *failure, backoff / 1s);

@@ -125,9 +125,9 @@ base::Status print_status() {
         if (const auto list = known_members(one))
             if (const auto* own = list->find(&ClusterNode::id, s.header().member_id()))
                 row["name"] = own->name;
-        const std::string metrics = member_metrics(one);
-        row["version"] = member_version(metrics);
-        if (const auto warning = member_warning(metrics, s); !warning.empty())
+        const auto process = fetch_process_status(one).value_or(base::ProcessStatus());
+        row["version"] = member_version(process);
+        if (const auto warning = member_warning(process, s); !warning.empty())
             row["warning"] = warning;
         return row;
     };
