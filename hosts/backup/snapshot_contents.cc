@@ -1,6 +1,6 @@
 #include "hosts/backup/snapshot_contents.h"
 
-#include "hosts/keys/keyring.h"
+#include "hosts/keys/host_files.h"
 #include "kvstore/backup/snapshot_file.h"
 
 namespace tools {

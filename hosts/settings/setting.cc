@@ -101,7 +101,7 @@ std::string duration_text(std::int64_t ms) {
     return in_units(ms, {{3'600'000, "h"}, {60'000, "m"}, {1000, "s"}, {1, "ms"}});
 }
 
-Binding bounded(Integer integer, const char* type, const char* expected, Parser parse,
+Binding bounded(const Integer& integer, const char* type, const char* expected, Parser parse,
                 Formatter format) {
     const auto read = [=](const Texts& texts) -> base::Status {
         const auto value = parse(texts[0]);
@@ -201,17 +201,17 @@ Binding checked(Binding value, std::function<base::Status(const std::string&)> c
     return value;
 }
 
-Binding number(Integer integer) {
-    return bounded(std::move(integer), "INT", "a whole number", parse_number, number_text);
+Binding number(const Integer& integer) {
+    return bounded(integer, "INT", "a whole number", parse_number, number_text);
 }
 
-Binding size(Integer bytes) {
-    return bounded(std::move(bytes), "SIZE", "a size such as 512Mi or 4Gi", parse_size, size_text);
+Binding size(const Integer& bytes) {
+    return bounded(bytes, "SIZE", "a size such as 512Mi or 4Gi", parse_size, size_text);
 }
 
-Binding duration(Integer milliseconds) {
-    return bounded(std::move(milliseconds), "DURATION", "a duration such as 30s or 1h30m",
-                   parse_milliseconds, duration_text);
+Binding duration(const Integer& milliseconds) {
+    return bounded(milliseconds, "DURATION", "a duration such as 30s or 1h30m", parse_milliseconds,
+                   duration_text);
 }
 
 }  // namespace binding

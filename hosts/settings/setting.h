@@ -130,9 +130,9 @@ struct Integer {
     std::function<std::int64_t()> get;
     std::function<void(std::int64_t)> set;
 };
-Binding number(Integer integer);
-Binding size(Integer bytes);
-Binding duration(Integer milliseconds);
+Binding number(const Integer& integer);
+Binding size(const Integer& bytes);
+Binding duration(const Integer& milliseconds);
 
 template <class T>
 inline constexpr auto kMost = static_cast<std::int64_t>(std::min<std::uint64_t>(

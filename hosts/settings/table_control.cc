@@ -95,7 +95,7 @@ Binding node_mask_size(ControllersConfig& c) {
     size.set = [&c](std::int64_t bits) {
         c.node_mask_v4 = c.node_mask_v6 = c.node_mask = static_cast<int>(bits);
     };
-    return number(std::move(size));
+    return number(size);
 }
 
 void declare_nodes(ControllersConfig& c, SettingTable& table) {
