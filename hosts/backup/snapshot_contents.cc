@@ -1,6 +1,6 @@
 #include "hosts/backup/snapshot_contents.h"
 
-#include "hosts/keys/host_files.h"
+#include "hosts/keys/join.h"
 #include "kvstore/backup/snapshot_file.h"
 
 namespace tools {

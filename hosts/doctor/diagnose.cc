@@ -192,16 +192,16 @@ struct MemberChecks : Checks {
 
     void check_serves(const MemberFacts& m) const {
         const std::string& name = m.name;
-        if (const auto repair = member_repair(*m.process); !repair.empty())
-            add(kError, Check::kRepair, name, fmt::format("{} {}", name, repair),
-                "Run coxctl start on any stopped node, and wait. " + read_log(name, "replica"));
-        else if (!m.process->member)
+        if (!m.process->member)
             add(kWarning, Check::kUncheckedMember, name,
                 "Cannot check whether " + name +
                     " has its data: its release reports that only "
                     "in the metric coxswain_raft_repairing, which is missing",
                 "Remove that metric from disabled-metrics in config.yaml on " + name +
                     ", and run coxctl restart there. Or upgrade that node.");
+        if (const auto repair = member_repair(*m.process); !repair.empty())
+            add(kError, Check::kRepair, name, fmt::format("{} {}", name, repair),
+                "Run coxctl start on any stopped node, and wait. " + read_log(name, "replica"));
         else if (has_quorum && !m.is_up())
             add(kError, Check::kIsolated, name,
                 name + " runs, but is not in contact with the leader", cure_for_isolated(m));
@@ -296,7 +296,7 @@ struct MemberChecks : Checks {
 }  // namespace
 
 bool MemberFacts::is_up() const {
-    return process && process->member && member_repair(*process).empty() && !quorum.failed() &&
+    return process && member_repair(*process).empty() && !quorum.failed() &&
            !(status && status->leader == 0);
 }
 

@@ -87,7 +87,8 @@ inline constexpr CheckRule kCheckRules[] = {
     {Check::kTokens, "tokens"},
     {Check::kTrial, "trial"},
     {Check::kUnchecked, "unchecked"},
-    {Check::kUncheckedMember, "unchecked", Gate::kMemberDown},
+    // An operation that restarts members needs --force.
+    {Check::kUncheckedMember, "unchecked"},
     {Check::kUncheckedRole, "unchecked", Gate::kClosed},
     {Check::kUpload, "upload"},
     {Check::kVersion, "version"},

@@ -11,7 +11,7 @@ class JointOperation final : public RollingChange {
     JointOperation(const MasterHost& host, const JointChange& change, const RollingOptions& options)
         : RollingChange(host), change_(change), options_(options) {
         // Keys can also be changed while a migration serves from etcd.
-        ignored_checks_ = {Check::kOnEtcd};
+        ignored_checks_ = {Check::kOnEtcd, Check::kUncheckedRole};
     }
 
   private:

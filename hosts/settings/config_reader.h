@@ -14,8 +14,8 @@ struct ReadConfig {
 
 class ConfigReader : public ReadConfig, public SettingReader {
   public:
-    // `command` is its name, such as "server", for the error of an unknown key. Without it, such
-    // keys are skipped: coxctl may be older than the node, and the server reports them.
+    // `command` is its name, such as "server", for the error of an unknown key. Without it, the
+    // reader is lenient, as coxctl needs it: see SettingReader::Options.
     explicit ConfigReader(Commands commands = subcommand::kServer, std::string_view command = {});
 
     // Adds the file of --config, with two others that it may name. Blocking.
@@ -33,7 +33,7 @@ class ConfigReader : public ReadConfig, public SettingReader {
     bool is_server_;
 };
 
-// The values that `coxswain server` has with these settings. Unknown keys are skipped.
+// The values that `coxswain server` has with these settings. The reader is lenient.
 base::Result<Config> config_of(const Spec& settings, const std::string& source = "the settings");
 // The same for Keyring::settings.
 base::Result<Config> config_of_lines(const std::vector<std::string>& lines);

@@ -108,7 +108,7 @@ base::Status SettingReader::add_entry(Setting entry, const std::string& origin,
     const bool is_negated = setting == nullptr && entry.key.starts_with("no-");
     if (is_negated) setting = table_.find(entry.key.substr(3));
     if (setting == nullptr || (is_negated && setting->value.shape != Binding::Shape::kSwitch)) {
-        if (options_.unknown_key_hint.empty()) return {};
+        if (!is_strict()) return {};
         return unknown_key(table_, entry.key, options_.unknown_key_hint);
     }
     auto texts = texts_of(entry, setting->value);
@@ -127,8 +127,10 @@ base::Status SettingReader::apply() const {
     for (const SettingDeclaration& setting : table_.all()) {
         const auto found = given_.find(setting.name);
         if (found == given_.end()) continue;
-        if (const auto done = apply(setting, found->second.values); !done)
-            return at(found->second.origin, done.error());
+        const auto done = apply(setting, found->second.values);
+        const Scope scope = setting.traits.scope;
+        const bool is_essential = scope == Scope::kCluster || scope == Scope::kHost;
+        if (!done && (is_essential || is_strict())) return at(found->second.origin, done.error());
     }
     return {};
 }

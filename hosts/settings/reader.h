@@ -25,8 +25,9 @@ class SettingReader {
     struct Options {
         // Upstream's names for the settings, by the components whose flags are accepted.
         std::vector<hosts::upstream_flags::Component> upstream{};
-        // Ends the error for an unknown key. If it is empty, such keys are skipped, as for a file
-        // that a later release has written.
+        // Ends the error for an unknown key. If it is empty, the reader is for a program that only
+        // looks at another one's settings, and that a typo must not stop. It then skips unknown
+        // keys, and bad values except in Scope::kCluster and Scope::kHost.
         std::string unknown_key_hint{};
         std::string dashes = "--";  // before the name of a setting in an error
     };
@@ -48,6 +49,7 @@ class SettingReader {
     base::Status apply() const;
 
   private:
+    bool is_strict() const { return !options_.unknown_key_hint.empty(); }
     base::Status add_entry(Setting entry, const std::string& origin, GivenSettings* file);
     base::Status apply(const SettingDeclaration& setting, const Texts& values) const;
 

@@ -59,11 +59,12 @@ base::Error unexpected(std::string_view expected, const std::string& text) {
     return base::invalid_argument(fmt::format("expected {}, not {:?}", expected, text));
 }
 
+// An empty text is 0.
 std::optional<std::int64_t> parse_number(const std::string& text) {
     char* end = nullptr;
     errno = 0;
     const std::int64_t value = std::strtoll(text.c_str(), &end, 0);
-    if (text.empty() || errno != 0 || end != text.data() + text.size()) return std::nullopt;
+    if (errno != 0 || end != text.data() + text.size()) return std::nullopt;
     return value;
 }
 
@@ -145,7 +146,7 @@ Binding one_of(std::string& field, Texts choices) {
 
 Binding toggle(bool& field) {
     const auto read = [&field](const Texts& texts) -> base::Status {
-        constexpr std::string_view kOn[] = {"true", "t", "yes", "y", "on", "enable", "+"};
+        constexpr std::string_view kOn[] = {"true", "t", "yes", "y", "on", "enable", "+", ""};
         constexpr std::string_view kOff[] = {"false", "f", "no", "n", "off", "disable", "-"};
         const std::string word = base::to_lower(texts[0]);
         const auto number = parse_number(word);
@@ -210,8 +211,13 @@ Binding size(const Integer& bytes) {
 }
 
 Binding duration(const Integer& milliseconds) {
-    return bounded(milliseconds, "DURATION", "a duration such as 30s or 1h30m", parse_milliseconds,
-                   duration_text);
+    Binding out = bounded(milliseconds, "DURATION", "a duration such as 30s or 1h30m",
+                          parse_milliseconds, duration_text);
+    // An empty text leaves the default.
+    out.read = [read = out.read](const Texts& texts) {
+        return texts[0].empty() ? base::Status() : read(texts);
+    };
+    return out;
 }
 
 }  // namespace binding

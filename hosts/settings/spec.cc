@@ -201,6 +201,10 @@ std::string show_setting(const Spec& spec, const std::string& key) {
     if (!spec.contains(key)) return "unset";
     const std::string value = comma_separated(spec.at(key));
     if (key.starts_with(kSpecFiles)) return fmt::format("({} bytes)", value.size());
+    // A misspelled key may have been meant for a secret.
+    if (server_setting(key) == nullptr &&
+        !ConfigReader(subcommand::kServer, "server").add_spec({*spec.find(key)}, ""))
+        return "CLASSIFIED";
     return shown_value(server_setting(key), value);
 }
 

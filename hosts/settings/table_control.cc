@@ -28,11 +28,9 @@ void declare_api_client(Config& c, SettingTable& table) {
 
 void declare_controllers(ControllersConfig& c, SettingTable& table) {
     std::vector<SettingDeclaration> settings{
-        {"controllers",
-         list(c.selection),
+        {"controllers", list(c.selection),
          "Controllers to run, by their kube-controller-manager names. NAME enables one, -NAME "
-         "disables it, and * enables all but bootstrapsigner and tokencleaner.",
-         {.needs_item = true}},
+         "disables it, and * enables all but bootstrapsigner and tokencleaner."},
         {"root-ca-file",
          path(c.root_ca),
          "CA file (PEM) that is published to pods for verifying the API server. Default: "

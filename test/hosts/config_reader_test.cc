@@ -76,8 +76,20 @@ TEST(ConfigReader, UpstreamsNamesAreAliases) {
     EXPECT_EQ(config_of({{"node-monitor-grace-period", {"2m"}}})->election.node_grace_seconds, 120);
 }
 
-TEST(ConfigReader, CoxctlSkipsTheKeysOfALaterRelease) {
-    EXPECT_EQ(config_in("later-key: 1\nvip: 10.0.0.9").store.vip, "10.0.0.9");
+TEST(ConfigReader, ATypoStopsCoxctlOnlyInAnEssentialSetting) {
+    EXPECT_EQ(config_in("later-key: 1\nsnapshot-keep: ten\nvip: 10.0.0.9").store.vip, "10.0.0.9");
+    EXPECT_FALSE(parse_config("vip: ten", "f"));
+    EXPECT_FALSE(parse_config("emulated-version: ten", "f"));
+}
+
+TEST(ConfigReader, EmptyValuesMeanWhatTheyDidInEarlierReleases) {
+    const char* text = "vip-patience: ''\naudit-log-maxage: ''\nauto-tls: ''\ncontrollers: ''";
+    EXPECT_EQ(error_in(text), "");
+    const Config config = config_in(text);
+    EXPECT_EQ(config.store.vip_patience, 540ms);
+    EXPECT_EQ(config.api.audit.max_age_days, 0U);
+    EXPECT_TRUE(config.store.auto_tls);
+    EXPECT_THAT(config.controllers.selection, IsEmpty());
 }
 
 TEST(SettingTable, EachDefaultReadsBackAndEachSettingIsComplete) {
@@ -106,6 +118,9 @@ TEST(SettingTable, HidesSecretsAndCredentials) {
                     {"auth-token-ttl", {"5"}},      {"oidc-client-id", {"a@b"}}};
     for (const char* key : {"cluster-token", "join-user", "https-proxy", "oidc-issuer-url"})
         EXPECT_EQ(show_setting(spec, key), "CLASSIFIED");
+    EXPECT_EQ(show_setting({{"cluster_token", {"t"}}}, "cluster_token"), "CLASSIFIED");
+    const std::string alias = "node-monitor-grace-period";
+    EXPECT_EQ(show_setting({{alias, {"1m"}}}, alias), "1m");
     EXPECT_EQ(show_setting(spec, "auth-token-ttl"), "5");
     EXPECT_EQ(show_setting(spec, "oidc-client-id"), "a@b");
 }

@@ -115,11 +115,10 @@ TEST(Doctor, AMissingMetricOfAnEarlierReleaseIsUnknown) {
     Facts facts = healthy_facts();
     facts.members[1].process = status_from_metrics("\ncoxswain_build_info{version=\"1\"} 1\n");
     EXPECT_FALSE(facts.members[1].process->keyring || facts.members[1].process->secret_keys);
-    EXPECT_NE(stop_hazard(member_states(facts), "a"), "");
+    EXPECT_TRUE(member_states(facts)[1].is_up) << "or a rollout would skip it";
     const Diagnosis diagnosis = diagnose(facts);
     ASSERT_EQ(diagnosis.findings.size(), 1U);
-    EXPECT_EQ(diagnosis.findings[0].name(), "unchecked");
-    EXPECT_TRUE(diagnosis.findings[0].reaches(Gate::kMemberDown));
+    EXPECT_EQ(diagnosis.findings[0].check, Check::kUncheckedMember);
     EXPECT_TRUE(diagnosis.unfinished.at(0).starts_with("the standing conditions of b"));
 }
 
