@@ -1,7 +1,6 @@
 #include "hosts/local/cluster.h"
 
 #include <fmt/format.h>
-#include <unistd.h>
 
 #include <algorithm>
 #include <boost/algorithm/string/classification.hpp>
@@ -36,7 +35,6 @@ namespace tools {
 namespace {
 
 constexpr const char* kHost = "127.0.0.1";
-constexpr base::Millis kCallTimeout{3000};
 
 // The first member's components share 127.0.0.1 with the range of --base-port, and would take one
 // of its ports as soon as the owner is down. Returns configuration lines.
@@ -129,9 +127,9 @@ Target Cluster::store(const ClusterMember& member) const {
     return {.endpoints = {{kHost, member.client_port}}, .tls = admin_tls()};
 }
 
-ApiEndpoint Cluster::api(const ClusterMember* member) const {
+ApiEndpoint Cluster::api(const ClusterMember* member, base::Millis timeout) const {
     return {member != nullptr ? member_url(*member, "api") : api_url(),
-            admin_tls().value_or(net::ClientTls()), kCallTimeout};
+            admin_tls().value_or(net::ClientTls()), timeout};
 }
 
 base::Result<Cluster> Cluster::create(const ClusterOptions& options) {
@@ -399,14 +397,26 @@ base::Result<Cluster> Cluster::open_even_if_moved(const std::string& directory) 
 base::Status Cluster::start(base::Millis timeout) {
     for (const auto& member : members_)
         TRY_VOID(start_member(member));
-    TRY_VOID(start_api_servers());
+    for (const ClusterProcess& process : processes())
+        if (process.lease.empty()) TRY_VOID(start_process(process));
     TRY_VOID(wait_ready(timeout));
-    TRY_VOID(start_haproxy());
+    if (options_.haproxy && daemon("haproxy").pid() == 0) {
+        const auto haproxy = system_program("haproxy");
+        if (!haproxy)
+            return base::not_found(
+                "--haproxy: haproxy is not installed (Debian: apt-get install haproxy)");
+        TRY_VOID(daemon("haproxy").start({*haproxy, "-db", "-f", path("haproxy", "haproxy.cfg")},
+                                         orphan_signal_));
+    }
     if (options_.haproxy) TRY_VOID(wait_for_path(api(), "/readyz", {"haproxy"}, timeout));
     TRY_VOID(start_candidates(timeout));
     // Running hollow nodes do not replace a deleted Node in time.
     if (daemon("hollow-nodes").pid() != 0) return {};
-    TRY_VOID(start_hollow_nodes());
+    if (options_.hollow_nodes != 0)
+        TRY_VOID(daemon("hollow-nodes")
+                     .start({server_program(), "hollow-nodes", "--config",
+                             path("hollow-nodes", "config.yaml")},
+                            orphan_signal_));
     return wait_nodes(timeout);
 }
 
@@ -436,21 +446,6 @@ base::Status Cluster::add_kubelet_client(const std::string& config,
     command->push_back("--kubelet-client-certificate=" + pki("kubelet-client.crt"));
     command->push_back("--kubelet-client-key=" + pki("kubelet-client.key"));
     return {};
-}
-
-base::Status Cluster::start_haproxy() {
-    if (!options_.haproxy || daemon("haproxy").pid() != 0) return {};
-    if (const auto haproxy = system_program("haproxy"))
-        return daemon("haproxy").start({*haproxy, "-db", "-f", path("haproxy", "haproxy.cfg")},
-                                       orphan_signal_);
-    return base::not_found("--haproxy: haproxy is not installed (Debian: apt-get install haproxy)");
-}
-
-base::Status Cluster::start_hollow_nodes() {
-    if (options_.hollow_nodes == 0 || daemon("hollow-nodes").pid() != 0) return {};
-    return daemon("hollow-nodes")
-        .start({server_program(), "hollow-nodes", "--config", path("hollow-nodes", "config.yaml")},
-               orphan_signal_);
 }
 
 std::vector<std::string> Cluster::daemon_names() const {

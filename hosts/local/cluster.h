@@ -105,7 +105,8 @@ class Cluster {
     // One member's datastore, for the administrator.
     Target store(const ClusterMember& member) const;
     // The API at api_url(), or that of one member, for the administrator.
-    ApiEndpoint api(const ClusterMember* member = nullptr) const;
+    ApiEndpoint api(const ClusterMember* member = nullptr,
+                    base::Millis timeout = kCallTimeout) const;
 
     // InvalidArgument for a name (or id) that no member has. "leader" is the present one.
     base::Result<const ClusterMember*> find(const std::string& name_or_id) const;
@@ -134,16 +135,13 @@ class Cluster {
     base::Status wait_ready(base::Millis timeout) const;
 
   private:
+    static constexpr base::Millis kCallTimeout{3000};
     static constexpr const char* kSystemLeases =
         "/apis/coordination.k8s.io/v1/namespaces/kube-system/leases/";
 
     explicit Cluster(ClusterOptions options) : options_(std::move(options)) {}
-    // The steps of start().
-    base::Status start_api_servers();
     // The separate controllers and schedulers, once the API is ready. It waits for their leaders.
     base::Status start_candidates(base::Millis timeout);
-    base::Status start_haproxy();
-    base::Status start_hollow_nodes();
     // Until all hollow nodes have registered, and pods can be created in the default namespace.
     base::Status wait_nodes(base::Millis timeout) const;
     // The loopback address of the health and metrics ports of the controllers and the scheduler

@@ -107,12 +107,6 @@ base::Status Cluster::start_process(const ClusterProcess& process) {
     return daemon(process.name).start(std::move(command), orphan_signal_);
 }
 
-base::Status Cluster::start_api_servers() {
-    for (const ClusterProcess& process : processes())
-        if (process.lease.empty()) TRY_VOID(start_process(process));
-    return {};
-}
-
 void Cluster::release_abandoned_lease(const ClusterProcess& stopped) const {
     const auto lease = api().call("GET", kSystemLeases + stopped.lease).value_or(nullptr);
     if (base::candidate_name(string_at(lease, "/spec/holderIdentity")) != stopped.name) return;

@@ -23,11 +23,26 @@ namespace {
 // Errors have only the server's message, because the caller names the manifest.
 base::Result<json::value> request_json(const Cluster& cluster, const std::string& method,
                                        const std::string& path, const json::value& body = nullptr) {
-    ApiEndpoint server = cluster.api();
-    server.timeout = std::chrono::minutes(1);
-    auto out = server.call(method, path, body);
+    auto out = cluster.api(nullptr, std::chrono::minutes(1)).call(method, path, body);
     if (!out) return api::from_status(api::to_status(out.error()));
     return out;
+}
+
+std::string namespace_path(const Manifest& object) {
+    return "/namespaces/" +
+           net::percent_encode(object.namespace_name.empty() ? "default" : object.namespace_name);
+}
+
+// Whether `object` is a Pod that admission has rejected, and its default ServiceAccount is missing.
+bool lacks_default_account(const Cluster& cluster, const Manifest& object,
+                           const base::Error& error) {
+    const std::string account = string_at(object.json, "/spec/serviceAccountName");
+    if (error.code != base::Code::kPermissionDenied || object.kind != "Pod" ||
+        (!account.empty() && account != "default"))
+        return false;
+    const auto found = request_json(
+        cluster, "GET", "/api/v1" + namespace_path(object) + "/serviceaccounts/default");
+    return !found && api::is_not_found(found.error());
 }
 
 base::Status apply_manifest(const Cluster& cluster, const Manifest& object) {
@@ -42,10 +57,7 @@ base::Status apply_manifest(const Cluster& cluster, const Manifest& object) {
         const std::string plural = string_at(resource, "/name");
         if (string_at(resource, "/kind") != object.kind || plural.find('/') != plural.npos)
             continue;
-        if (value_at(resource, "/namespaced") == true)
-            path += "/namespaces/" + net::percent_encode(object.namespace_name.empty()
-                                                             ? "default"
-                                                             : object.namespace_name);
+        if (value_at(resource, "/namespaced") == true) path += namespace_path(object);
         // With the same manager, an implied Namespace would lose the labels of an earlier manifest.
         path += fmt::format("/{}/{}?force=true&fieldManager={}", plural,
                             net::percent_encode(object.name),
@@ -97,23 +109,26 @@ base::Status apply_manifests(const Cluster& cluster, std::vector<Manifest> manif
     // Every Namespace gets a default ServiceAccount, but only once the controllers have started.
     constexpr std::chrono::seconds kPatienceWithControllers{60};
     auto progressed = std::chrono::steady_clock::now();
-    for (;;) {
+    for (bool awaits_controllers = false;;) {
+        // The account may appear between a rejection and the check, which needs one more round.
+        const bool awaited_controllers = std::exchange(awaits_controllers, false);
         base::Status outcome;
         std::string skipped;
         const auto applied = std::erase_if(manifests, [&](const Manifest& object) {
             const base::Status done = apply_manifest(cluster, object);
-            if (!done && object.is_optional)
+            if (!done && object.is_optional) {
                 skipped += fmt::format("skipped {}: {:?}\n", object.origin, done.error().message);
-            else if (!done && outcome)
+            } else if (!done && outcome) {
                 outcome = done.error().with_context(object.origin);
+                awaits_controllers = lacks_default_account(cluster, object, done.error());
+            }
             return done.has_value();
         });
         if (manifests.empty()) return {};
         const auto now = std::chrono::steady_clock::now();
         if (applied > 0) progressed = now;
-        const bool awaits_controllers =
-            !outcome && outcome.error().message.ends_with(R"(serviceaccount "default" not found)");
-        if (now - progressed > (awaits_controllers ? kPatienceWithControllers : kPatience)) {
+        if (now - progressed >
+            (awaits_controllers || awaited_controllers ? kPatienceWithControllers : kPatience)) {
             fmt::print(stderr, "{}", skipped);
             return outcome;
         }

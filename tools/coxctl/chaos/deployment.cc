@@ -8,18 +8,11 @@
 namespace tools::chaos {
 namespace {
 
-constexpr std::string_view kDeployment = "/apis/apps/v1/namespaces/default/deployments/web";
+constexpr base::Millis kApiTimeout{5000};
+constexpr const char* kDeployment = "/apis/apps/v1/namespaces/default/deployments/web";
 
 std::string image_of(Rollout rollout) {
     return fmt::format("web:{}", rollout.number);
-}
-
-base::Result<boost::json::value> call_api(const Cluster& cluster, const char* method,
-                                          std::string_view path,
-                                          const boost::json::value& body = nullptr) {
-    ApiEndpoint server = cluster.api();
-    server.timeout = base::Millis(5000);
-    return server.call(method, std::string(path), body);
 }
 
 base::Status expect_field(const boost::json::value& object, std::string_view pointer,
@@ -47,21 +40,22 @@ spec:
       containers: [{{name: web, image: "{}"}}]
 )",
                                              rollout.replicas, image_of(rollout));
+    const ApiEndpoint server = cluster.api(nullptr, kApiTimeout);
     TRY(const boost::json::value object, api::parse_yaml(manifest));
     const std::string path = fmt::format("{}?fieldManager=chaos", kDeployment);
-    TRY_VOID(
-        retry_for(base::Millis(15'000), [&] { return call_api(cluster, "APPLY", path, object); }));
+    TRY_VOID(retry_for(base::Millis(15'000), [&] { return server.call("APPLY", path, object); }));
     return {};
 }
 
 base::Status check_converged(const Cluster& cluster, Rollout rollout) {
-    TRY(const auto deployment, call_api(cluster, "GET", kDeployment));
+    const ApiEndpoint server = cluster.api(nullptr, kApiTimeout);
+    TRY(const auto deployment, server.call("GET", kDeployment));
     TRY_VOID(expect_field(deployment, "/status/observedGeneration",
                           value_at(deployment, "/metadata/generation")));
     for (const char* count :
          {"/status/updatedReplicas", "/status/replicas", "/status/availableReplicas"})
         TRY_VOID(expect_field(deployment, count, rollout.replicas));
-    TRY(const auto list, call_api(cluster, "GET", "/api/v1/namespaces/default/pods"));
+    TRY(const auto list, server.call("GET", "/api/v1/namespaces/default/pods"));
     const boost::json::array pods = array_at(list, "/items");
     const auto count = std::ssize(pods);
     if (count != rollout.replicas)
