@@ -4,6 +4,7 @@
 
 #include <CLI/CLI.hpp>
 #include <algorithm>
+#include <boost/algorithm/string.hpp>
 
 #include "base/file.h"
 
@@ -47,9 +48,7 @@ std::vector<std::string> names_of(const CLI::Option& o) {
 
 // Text as man(7) wants it, also where there is no UTF-8.
 std::string escaped(std::string text) {
-    constexpr std::string_view kEllipsis = "…";
-    for (auto at = text.find(kEllipsis); at != text.npos; at = text.find(kEllipsis, at))
-        text.replace(at, kEllipsis.size(), "...");
+    boost::replace_all(text, "…", "...");
     std::string out;
     if (text.starts_with('.') || text.starts_with('\'')) out = "\\&";
     for (const char c : text)
@@ -212,10 +211,7 @@ int print_script(std::string name, std::string_view shell) {
         fmt::print(stderr, "usage: {} completion bash|zsh|fish\n", name);
         return 2;
     }
-    constexpr std::string_view kPlace = "PROGRAM";
-    for (auto at = text.find(kPlace); at != text.npos; at = text.find(kPlace, at))
-        text.replace(at, kPlace.size(), name);
-    fmt::print("{}", text);
+    fmt::print("{}", boost::replace_all_copy(text, "PROGRAM", name));
     return 0;
 }
 
@@ -223,9 +219,7 @@ int print_script(std::string name, std::string_view shell) {
 
 std::string manual_page(const CLI::App& app, int section, const std::string& version) {
     const std::string page = whole_name(app, '-');
-    std::string title = page;
-    for (auto& c : title)
-        c = static_cast<char>(std::toupper(c));
+    const std::string title = boost::to_upper_copy(page);
     std::string out = fmt::format(
         ".TH {} {} \"\" \"{}\"\n.SH NAME\n{} \\- {}\n.SH SYNOPSIS\n{}\n", title, section, version,
         escaped(page), escaped(app.get_description()), synopsis(app, whole_name(app, ' ')));

@@ -32,10 +32,6 @@ struct TokenRow {
     std::int64_t uses_left = 0;
 };
 
-std::string utc_text(hosts::Clock::time_point time) {
-    return fmt::format("{:%Y-%m-%dT%H:%M:%SZ}", fmt::gmtime(hosts::Clock::to_time_t(time)));
-}
-
 base::Result<std::vector<TokenRow>> list_tokens(const MasterHost& host) {
     TRY_VOID(host.check_not_standby());
     TRY(const Target target, host_target(host));
@@ -79,13 +75,11 @@ base::Result<net::CertificateSpec> user_certificate_spec(const KubeconfigRequest
     TRY_VOID(check_storable_path("--user", request.user));
     for (const auto& group : request.groups)
         TRY_VOID(check_storable_path("--group", group));
-    TRY(const base::Millis ttl, base::parse_duration("--ttl", request.ttl));
     net::CertificateSpec spec;
     spec.common_name = request.user;
     spec.organizations = request.groups;
     spec.client = true;
-    spec.validity = std::chrono::duration_cast<std::chrono::seconds>(ttl);
-    if (spec.validity.count() < 1) return base::invalid_argument("--ttl must be at least 1s");
+    TRY(spec.validity, parse_ttl(request.ttl));
     return spec;
 }
 
@@ -98,6 +92,16 @@ base::Status print_user_kubeconfig(const std::string& server, std::string_view s
 }
 
 }  // namespace
+
+std::string utc_text(hosts::Clock::time_point time) {
+    return fmt::format("{:%Y-%m-%dT%H:%M:%SZ}", fmt::gmtime(hosts::Clock::to_time_t(time)));
+}
+
+base::Result<std::chrono::seconds> parse_ttl(const std::string& text) {
+    TRY(const base::Millis ttl, base::parse_duration("--ttl", text));
+    if (ttl < std::chrono::seconds(1)) return base::invalid_argument("--ttl must be at least 1s");
+    return std::chrono::duration_cast<std::chrono::seconds>(ttl);
+}
 
 base::Status print_tokens(const MasterHost& host, bool as_json) {
     TRY(const auto tokens, list_tokens(host));

@@ -16,6 +16,11 @@ base::Status print_tokens(const MasterHost& host, bool as_json);
 base::Status delete_token(const MasterHost& host, const std::string& token);
 base::Status delete_all_tokens(const MasterHost& host);
 
+// In RFC 3339.
+std::string utc_text(hosts::Clock::time_point time);
+// The value of --ttl, which must be at least a second.
+base::Result<std::chrono::seconds> parse_ttl(const std::string& text);
+
 struct KubeconfigRequest {
     std::string user;
     std::vector<std::string> groups;

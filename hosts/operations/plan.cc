@@ -3,12 +3,12 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <boost/json.hpp>
 #include <set>
 #include <sstream>
 
 #include "hosts/settings/config_reader.h"
 #include "hosts/settings/hazards.h"
-#include "hosts/system/described_json.h"
 
 namespace tools {
 

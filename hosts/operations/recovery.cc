@@ -17,7 +17,6 @@
 #include "hosts/engine/joint_change.h"
 #include "hosts/node/host_store.h"
 #include "hosts/node/live_cluster.h"
-#include "hosts/operations/restore_in_place.h"
 #include "hosts/system/progress.h"
 #include "hosts/system/remove_tree.h"
 #include "kvstore/admin/identity.h"

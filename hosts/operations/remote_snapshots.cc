@@ -1,7 +1,5 @@
 #include "hosts/operations/remote_snapshots.h"
 
-#include <unistd.h>
-
 #include <boost/algorithm/string/replace.hpp>
 
 #include "base/file.h"

@@ -60,7 +60,7 @@ class InPlaceRestore {
                 saved_, nodes_.size());
         };
         change.prepare = [&]() -> base::Status {
-            const base::Status staged = stage(id_, summary, saved_);
+            const base::Status staged = stage(summary);
             if (staged) return say("saved the current data. {}", way_back()), staged;
             if (discard()) (void)drop_record(host_, kRestoreCommand);
             return staged.error().with_context("the restore failed and nothing was changed");
@@ -250,15 +250,14 @@ class InPlaceRestore {
         return json::object{{"keep", std::move(keep)}, {"members", std::move(members)}};
     }
 
-    base::Status stage(const std::string& id, const kvstore::SnapshotSummary& summary,
-                       const std::string& saved) const {
+    base::Status stage(const kvstore::SnapshotSummary& summary) const {
         TRY(const Target store, host_target(host_));
         TRY(const json::object lasting, lasting_state(store));
         TRY(const auto status, store.call(pb::StatusRequest()));
         // More than the cluster writes until the commit, so no resourceVersion is used twice.
         constexpr std::int64_t kMargin = 100'000'000;
         json::object request = lasting;
-        request["id"] = id;
+        request["id"] = id_;
         request["sha256"] = summary.sha256;
         request["cluster"] = status.header().cluster_id();
         request["bump"] =
@@ -275,7 +274,7 @@ class InPlaceRestore {
                     std::chrono::minutes(5)));
             TRY_VOID(call_node(host_, node, "restore-stage", request, std::chrono::hours(1)));
         }
-        TRY_VOID(save_snapshot(store, saved));
+        TRY_VOID(save_snapshot(store, saved_));
         TRY(const json::object now, lasting_state(store));
         if (now != lasting)
             return base::unavailable("the keyring or a member has changed; try again");

@@ -250,7 +250,7 @@ base::Status retire_old_keys(const MasterHost& host, const KeyringChange& change
     TRY_VOID(distrust_old_cas(host, change, keyring));
     TRY_VOID(retry_for(kApplyTimeout, [&] { return delete_all_tokens(host); }));
     if (keyring.secrets.mode == hosts::SecretKeys::Mode::kEncrypting)
-        TRY_VOID(run_secrets_change(host.files().directory(), SecretsChange::kEnable));
+        TRY_VOID(run_secrets_change(host, SecretsChange::kEnable));
     if (!keyring.external_cas.empty() || (keyring.is_adopted && keyring.front_proxy.empty()))
         say("warning: the certificates of an external CA stay valid until you replace that CA");
     say("revoked the old keys; {} has a valid certificate", host.files().kubeconfig());

@@ -227,11 +227,8 @@ std::vector<RunbookPage> runbook(const RunbookFacts& facts) {
     out.push_back(lost_majority(facts));
     for (const auto& standby : facts.standbys)
         out.push_back(promotion(facts, standby));
-    out.push_back(lost_all(facts));
-    out.push_back(full_disk(facts));
-    out.push_back(ended_certificates(facts));
-    out.push_back(damage(facts));
-    for (const auto page : {leaked_kubeconfig, stolen_node, old_ca, worker_credentials})
+    for (const auto page : {lost_all, full_disk, ended_certificates, damage, leaked_kubeconfig,
+                            stolen_node, old_ca, worker_credentials})
         out.push_back(page(facts));
     // The VIP's load balancers follow the membership.
     if (facts.has_vip)

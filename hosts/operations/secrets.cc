@@ -47,8 +47,7 @@ SecretsCluster secrets_cluster_at(const Target& store) {
     return cluster;
 }
 
-base::Result<SecretsCluster> open_secrets_cluster(const std::string& directory) {
-    TRY(const MasterHost host, MasterHost::open(directory));
+base::Result<SecretsCluster> open_secrets_cluster(const MasterHost& host) {
     TRY_VOID(host.check_not_standby());
     TRY(const Target store, host_target(host));
     SecretsCluster cluster = secrets_cluster_at(store);
@@ -57,8 +56,7 @@ base::Result<SecretsCluster> open_secrets_cluster(const std::string& directory) 
 }
 
 // An earlier release cannot start until the node's own file has the format of Mode::kOff.
-base::Status save_local_keyring(const std::string& directory) {
-    TRY(const MasterHost host, MasterHost::open(directory));
+base::Status save_local_keyring(const MasterHost& host) {
     TRY(const hosts::Keyring local, host.files().open_keyring());
     const auto check = [&local](hosts::Keyring* stored) -> base::Status {
         // The file may have the last copy of a key, which the server is about to store again.
@@ -98,30 +96,29 @@ base::Status print_keys_and_counts(const SecretsCluster& cluster, const hosts::S
 
 }  // namespace
 
-base::Status run_secrets_change(const std::string& directory, SecretsChange change) {
-    TRY(const SecretsCluster cluster, open_secrets_cluster(directory));
+base::Status run_secrets_change(const MasterHost& host, SecretsChange change) {
+    TRY(const SecretsCluster cluster, open_secrets_cluster(host));
     TRY_VOID(change_secrets(cluster, change));
     if (change != SecretsChange::kDisable) {
         say("done: take a new snapshot, because earlier ones hold Secrets as they were stored "
             "then");
         return {};
     }
-    TRY_VOID(save_local_keyring(directory));
+    TRY_VOID(save_local_keyring(host));
     say("done: the cluster's keys encrypt no Secret. Before a rollback, keep all members and "
         "standbys running for five more seconds, so that they update their keyring files");
     return {};
 }
 
-base::Status run_secrets_command(const std::string& directory, const std::string& verb,
+base::Status run_secrets_command(const MasterHost& host, const std::string& verb,
                                  const RollingOptions& options) {
-    TRY(const MasterHost host, MasterHost::open(directory));
     TRY_VOID(host.check_not_standby());
     const SecretsChange kind = verb == "disable"  ? SecretsChange::kDisable
                                : verb == "rotate" ? SecretsChange::kRotate
                                                   : SecretsChange::kEnable;
     JointChange change{kSecretsCommand, std::vector{verb}};
     change.plan = [&]() -> base::Result<std::string> {
-        TRY(const SecretsCluster cluster, open_secrets_cluster(directory));
+        TRY(const SecretsCluster cluster, open_secrets_cluster(host));
         TRY(const hosts::SecretKeys keys, read_secret_keys(cluster));
         TRY_VOID(check_secrets_change(cluster, kind, keys.mode));
         const bool keeps_key =
@@ -131,8 +128,9 @@ base::Status run_secrets_command(const std::string& directory, const std::string
                            : keeps_key                     ? "with the current key"
                                                            : "with a new key");
     };
-    change.commit = [&] { return run_secrets_change(directory, kind); };
-    if (separate_role(directory).empty()) return run_joint_change(host, change, options);
+    change.commit = [&] { return run_secrets_change(host, kind); };
+    if (separate_role(host.files().directory()).empty())
+        return run_joint_change(host, change, options);
     // Separate members have no agents, and no other operation that the lock would keep out.
     TRY(const std::string plan, change.plan());
     if (!options.dry_run) return change.commit();
@@ -141,7 +139,8 @@ base::Status run_secrets_command(const std::string& directory, const std::string
 }
 
 base::Status print_secrets_status(const std::string& directory, bool json) {
-    TRY(const SecretsCluster cluster, open_secrets_cluster(directory));
+    TRY(const MasterHost host, MasterHost::open(directory));
+    TRY(const SecretsCluster cluster, open_secrets_cluster(host));
     TRY(const hosts::SecretKeys keys, read_secret_keys(cluster));
     return print_keys_and_counts(cluster, keys, json);
 }
@@ -150,8 +149,8 @@ base::Status print_secrets_status(const Target& store, bool json) {
     return print_keys_and_counts(secrets_cluster_at(store), hosts::SecretKeys(), json);
 }
 
-base::Status print_secrets_configuration(const std::string& directory) {
-    TRY(const SecretsCluster cluster, open_secrets_cluster(directory));
+base::Status print_secrets_configuration(const MasterHost& host) {
+    TRY(const SecretsCluster cluster, open_secrets_cluster(host));
     TRY(const hosts::SecretKeys keys, read_secret_keys(cluster));
     fmt::print("{}", keys.configuration());
     return {};

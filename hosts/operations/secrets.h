@@ -1,5 +1,5 @@
 #pragma once
-// `coxctl secrets`, on the control-plane node whose directory is given. Blocking; main thread.
+// `coxctl secrets`, on the control-plane node that is given. Blocking; main thread.
 
 #include <string>
 
@@ -11,14 +11,14 @@ namespace tools {
 
 inline constexpr const char* kSecretsCommand = "coxctl secrets";
 // `verb` is enable, rotate or disable. Prints its progress to standard error.
-base::Status run_secrets_command(const std::string& directory, const std::string& verb,
+base::Status run_secrets_command(const MasterHost& host, const std::string& verb,
                                  const RollingOptions& options);
 // The same within another operation.
-base::Status run_secrets_change(const std::string& directory, SecretsChange change);
+base::Status run_secrets_change(const MasterHost& host, SecretsChange change);
 base::Status print_secrets_status(const std::string& directory, bool json);
 // The same for a datastore without a keyring, as that of a local cluster is.
 base::Status print_secrets_status(const Target& store, bool json);
 // Prints the cluster's keys as an EncryptionConfiguration.
-base::Status print_secrets_configuration(const std::string& directory);
+base::Status print_secrets_configuration(const MasterHost& host);
 
 }  // namespace tools

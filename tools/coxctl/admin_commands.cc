@@ -3,7 +3,6 @@
 #include "hosts/node/host_api.h"
 #include "hosts/node/host_store.h"
 #include "hosts/system/table.h"
-#include "tools/coxctl/store_commands.h"
 
 #include <fmt/format.h>
 #include <unistd.h>
@@ -16,6 +15,7 @@
 #include "hosts/system/retry.h"
 #include "kvstore/errors.h"
 #include "tools/coxctl/store_client.h"
+#include "tools/coxctl/commands.h"
 
 namespace tools {
 
@@ -29,9 +29,8 @@ base::Status compact(std::int64_t revision, bool physical) {
     request.set_revision(revision);
     request.set_physical(physical);
     TRY_VOID(call(request));
-    if (as_json()) return print_json(json::object{{"compact_revision", revision}}), base::Status();
-    fmt::print("compacted revision {}\n", revision);
-    return {};
+    return print_result({{"compact_revision", revision}},
+                        fmt::format("compacted revision {}\n", revision));
 }
 
 // As the other members know it, or "".
@@ -161,17 +160,14 @@ base::Status move_leader(const std::string& to) {
     TRY(const Membership members, call(pb::MemberListRequest()));
     const ClusterNode* const member = members.find(to);
     if (member == nullptr) return base::invalid_argument("no such member: " + to);
-    const std::uint64_t id = member->id;
+    const std::string id = fmt::format("{:x}", member->id);
+    pb::MoveLeaderRequest request;
+    request.set_targetid(member->id);
     TRY(const Target all, every_member());
     base::Status last = base::unavailable("the cluster has no leader");
     for (const auto& endpoint : all.endpoints) {
-        const Target one = all.only(endpoint);
-        pb::MoveLeaderRequest request;
-        request.set_targetid(id);
-        auto moved = one.call(request);
-        if (moved && as_json())
-            return print_json(json::object{{"leader", fmt::format("{:x}", id)}}), base::Status();
-        if (moved) return fmt::print("leadership moved to {:x}\n", id), base::Status();
+        const auto moved = all.only(endpoint).call(request);
+        if (moved) return print_result({{"leader", id}}, "leadership moved to " + id + "\n");
         if (!kvstore::errors::is(moved.error(), kvstore::errors::not_leader()))
             last = moved.error();
     }
@@ -188,6 +184,7 @@ base::Status defragment() {
 base::Status alarms(bool disarm) {
     TRY(auto response, call(pb::AlarmRequest()));
     json::array rows;
+    std::string text;
     for (const auto& alarm : response.alarms()) {
         if (disarm) {
             pb::AlarmRequest request;
@@ -196,23 +193,21 @@ base::Status alarms(bool disarm) {
             request.set_alarm(alarm.alarm());
             TRY_VOID(call(request));
         }
-        rows.push_back(json::object{{"member", fmt::format("{:x}", alarm.memberid())},
-                                    {"alarm", pb::AlarmType_Name(alarm.alarm())}});
+        const std::string member = fmt::format("{:x}", alarm.memberid());
+        const std::string& name = pb::AlarmType_Name(alarm.alarm());
+        rows.push_back(json::object{{"member", member}, {"alarm", name}});
+        text += fmt::format("{}  {}{}\n", member, name, disarm ? "  disarmed" : "");
     }
-    if (as_json()) return print_json(json::object{{"alarms", std::move(rows)}}), base::Status();
-    for (const auto& row : rows)
-        fmt::print("{}  {}{}\n", std::string(row.at("member").as_string()),
-                   std::string(row.at("alarm").as_string()), disarm ? "  disarmed" : "");
-    return {};
+    return print_result({{"alarms", std::move(rows)}}, text);
 }
 
 }  // namespace
 
-void add_admin_commands(CLI::App& app, int* exit_code) {
+void add_admin_commands(CLI::App& app) {
     static std::int64_t revision = 0;
     static bool physical = false;
     auto* compact_command =
-        store_command(app, exit_code, "compact", "Discard the key history before a revision.",
+        store_command(app, "compact", "Discard the key history before a revision.",
                       [] { return compact(revision, physical); });
     compact_command->add_option("revision", revision, "Oldest revision that stays readable.")
         ->required();
@@ -220,29 +215,26 @@ void add_admin_commands(CLI::App& app, int* exit_code) {
         "--physical", physical,
         "Wait until the compacted history has been removed from the database.");
 
-    store_command(app, exit_code, "status", "Show the status of each datastore member.",
-                  print_status);
-    store_command(app, exit_code, "hash",
+    store_command(app, "status", "Show the status of each datastore member.", print_status);
+    store_command(app, "hash",
                   "Print each member's hash of the key-value data. Healthy members have the same "
                   "hash at the same revision.",
                   [] { return hash(revision); })
         ->add_option("--rev", revision,
                      "Hash the data up to this revision. 0 means the latest revision.");
     static std::string text;
-    store_command(app, exit_code, "move-leader", "Transfer datastore leadership to another member.",
+    store_command(app, "move-leader", "Transfer datastore leadership to another member.",
                   [] { return move_leader(text); })
         ->add_option("member", text, "Name or hexadecimal ID of the new leader.")
         ->required();
-    store_command(app, exit_code, "defrag",
+    store_command(app, "defrag",
                   "Defragment the database of every member to release unused disk space.",
                   defragment);
     auto* alarm =
         app.add_subcommand("alarm", "List and disarm datastore alarms.");
     alarm->require_subcommand(1);
-    store_command(*alarm, exit_code, "list", "List the active alarms.",
-                  [] { return alarms(false); });
-    store_command(*alarm, exit_code, "disarm", "Disarm all active alarms.",
-                  [] { return alarms(true); });
+    store_command(*alarm, "list", "List the active alarms.", [] { return alarms(false); });
+    store_command(*alarm, "disarm", "Disarm all active alarms.", [] { return alarms(true); });
 }
 
 }  // namespace tools

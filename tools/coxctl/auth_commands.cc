@@ -8,10 +8,10 @@
 
 #include "kvstore/errors.h"
 #include "kvstore/proto/rpc.pb.h"
+#include "tools/coxctl/commands.h"
 #include "tools/coxctl/key_range.h"
 #include "tools/coxctl/responses.h"
 #include "tools/coxctl/store_client.h"
-#include "tools/coxctl/store_commands.h"
 
 namespace tools {
 
@@ -43,16 +43,16 @@ base::Result<ResponseTo<Request>> call_auth(const Request& request) {
 template <class Request>
 base::Status change_auth(const Request& request, const std::string& message) {
     TRY(const auto response, call_auth(request));
-    print_response(response, {{"message", message}}, one_line(message) + '\n');
-    return {};
+    return print_response(response, {{"message", message}}, one_line(message) + '\n');
 }
 
 template <class Names>
-void print_names(const google::protobuf::Message& response, const char* field, const Names& names) {
+base::Status print_names(const google::protobuf::Message& response, const char* field,
+                         const Names& names) {
     std::string text;
     for (const std::string& name : names)
         text += one_line(name) + '\n';
-    print_response(response, {{field, json::array(names.begin(), names.end())}}, text);
+    return print_response(response, {{field, json::array(names.begin(), names.end())}}, text);
 }
 
 // --- roles
@@ -110,14 +110,12 @@ base::Status delete_role() {
 
 base::Status get_role() {
     TRY(const auto role, read_role(auth_flags.role));
-    print_response(role, role_json(auth_flags.role, role), role_text(auth_flags.role, role));
-    return {};
+    return print_response(role, role_json(auth_flags.role, role), role_text(auth_flags.role, role));
 }
 
 base::Status list_roles() {
     TRY(const auto list, call_auth(pb::AuthRoleListRequest()));
-    print_names(list, "roles", list.roles());
-    return {};
+    return print_names(list, "roles", list.roles());
 }
 
 base::Status grant_permission() {
@@ -208,14 +206,12 @@ base::Status get_user() {
             text += ' ' + one_line(name);
         text += '\n';
     }
-    print_response(user, out, text);
-    return {};
+    return print_response(user, out, text);
 }
 
 base::Status list_users() {
     TRY(const auto list, call_auth(pb::AuthUserListRequest()));
-    print_names(list, "users", list.users());
-    return {};
+    return print_names(list, "users", list.users());
 }
 
 base::Status change_password() {
@@ -269,20 +265,19 @@ base::Status disable_auth() {
 
 base::Status print_auth_status() {
     TRY(const auto status, call_auth(pb::AuthStatusRequest()));
-    print_response(status,
-                   {{"enabled", status.enabled()}, {"auth_revision", status.authrevision()}},
-                   fmt::format("Authentication Status: {}\nAuthRevision: {}\n", status.enabled(),
-                               status.authrevision()));
-    return {};
+    return print_response(status,
+                          {{"enabled", status.enabled()}, {"auth_revision", status.authrevision()}},
+                          fmt::format("Authentication Status: {}\nAuthRevision: {}\n",
+                                      status.enabled(), status.authrevision()));
 }
 
 // --- the command line. The aliases are abbreviations that etcdctl accepts.
 
-void add_user_commands(CLI::App& app, int* exit_code) {
+void add_user_commands(CLI::App& app) {
     AuthFlags& flags = auth_flags;
     auto* group = app.add_subcommand("user", "Manage datastore users.")->require_subcommand(1);
     const auto add = [&](const char* name, const char* help, base::Status (*run)()) {
-        auto* command = etcdctl_command(*group, exit_code, name, help, run);
+        auto* command = etcdctl_command(*group, name, help, run);
         command->add_option("name", flags.user, "Name of the user.")->required();
         return command;
     };
@@ -296,7 +291,7 @@ void add_user_commands(CLI::App& app, int* exit_code) {
     add("delete", "Delete a user.", delete_user)->alias("del");
     add("get", "Show a user's roles.", get_user)
         ->add_flag("--detail", flags.shows_detail, "Also show the permissions of those roles.");
-    etcdctl_command(*group, exit_code, "list", "List the users.", list_users);
+    etcdctl_command(*group, "list", "List the users.", list_users);
     for (auto* command : {create, add("passwd", "Change a user's password.", change_password)})
         command->add_flag("--interactive", flags.is_interactive,
                           "With =false, read the password from standard input without a prompt.");
@@ -306,18 +301,18 @@ void add_user_commands(CLI::App& app, int* exit_code) {
         command->add_option("role", flags.role, "Name of the role.")->required();
 }
 
-void add_role_commands(CLI::App& app, int* exit_code) {
+void add_role_commands(CLI::App& app) {
     AuthFlags& flags = auth_flags;
     auto* group = app.add_subcommand("role", "Manage datastore roles.")->require_subcommand(1);
     const auto add = [&](const char* name, const char* help, base::Status (*run)()) {
-        auto* command = etcdctl_command(*group, exit_code, name, help, run);
+        auto* command = etcdctl_command(*group, name, help, run);
         command->add_option("name", flags.role, "Name of the role.")->required();
         return command;
     };
     add("add", "Create a role.", add_role);
     add("delete", "Delete a role.", delete_role)->alias("del");
     add("get", "Show a role's permissions.", get_role);
-    etcdctl_command(*group, exit_code, "list", "List the roles.", list_roles);
+    etcdctl_command(*group, "list", "List the roles.", list_roles);
     auto* grant = add("grant-permission", "Allow a role to read or write keys.", grant_permission);
     grant->add_option("type", flags.permission, "Type of the permission.")
         ->transform(CLI::IsMember({"read", "write", "readwrite"}, CLI::ignore_case))
@@ -331,17 +326,16 @@ void add_role_commands(CLI::App& app, int* exit_code) {
 
 }  // namespace
 
-void add_auth_commands(CLI::App& app, int* exit_code) {
+void add_auth_commands(CLI::App& app) {
     auto* group = app.add_subcommand("auth", "Turn datastore authentication on or off.");
     group->require_subcommand(1);
-    etcdctl_command(*group, exit_code, "enable",
+    etcdctl_command(*group, "enable",
                     "Turn authentication on. The user root must exist, and gets the role root.",
                     enable_auth);
-    etcdctl_command(*group, exit_code, "disable", "Turn authentication off.", disable_auth);
-    etcdctl_command(*group, exit_code, "status", "Show whether authentication is on.",
-                    print_auth_status);
-    add_user_commands(app, exit_code);
-    add_role_commands(app, exit_code);
+    etcdctl_command(*group, "disable", "Turn authentication off.", disable_auth);
+    etcdctl_command(*group, "status", "Show whether authentication is on.", print_auth_status);
+    add_user_commands(app);
+    add_role_commands(app);
 }
 
 }  // namespace tools

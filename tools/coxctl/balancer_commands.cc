@@ -7,11 +7,9 @@
 #include <algorithm>
 #include <filesystem>
 
-#include "base/duration.h"
 #include "base/file.h"
 #include "hosts/balancer/haproxy.h"
 #include "hosts/balancer/haproxy_sync.h"
-#include "hosts/node/host_store.h"
 #include "hosts/system/shell.h"
 #include "hosts/balancer/wake_clients.h"
 #include "tools/coxctl/host_commands.h"
@@ -23,7 +21,6 @@ namespace tools {
 namespace {
 
 struct Flags {
-    std::string directory = kHostDirectory;
     std::string from;
     std::string bind;
     std::vector<std::string> balancers;
@@ -86,7 +83,7 @@ base::Result<HaproxyOptions> chosen_haproxy_options() {
 
 base::Status print_haproxy_config() {
     TRY(HaproxyOptions options, chosen_haproxy_options());
-    TRY(const MasterHost host, MasterHost::open(flags.directory));
+    TRY(const MasterHost host, MasterHost::open(host_directory()));
     TRY_VOID(add_backends(host, base::Millis(5000), &options));
     fmt::print("{}", haproxy_config(options));
     return {};
@@ -113,9 +110,9 @@ base::Status wake() {
     return {};
 }
 
-void add_sync_command(CLI::App& app, int* exit_code) {
+void add_sync_command(CLI::App& app) {
     static HaproxySyncOptions options;
-    auto* sync = file_command(app, exit_code, "haproxy-sync",
+    auto* sync = file_command(app, "haproxy-sync",
                               "On a load balancer, update HAProxy's servers if the control-plane "
                               "nodes have changed.",
                               [] { return sync_haproxy(options); });
@@ -131,11 +128,11 @@ void add_sync_command(CLI::App& app, int* exit_code) {
 
 }  // namespace
 
-void add_balancer_commands(CLI::App& app, int* exit_code) {
+void add_balancer_commands(CLI::App& app) {
     auto* haproxy = host_command(
-        app, exit_code, "haproxy-config",
+        app, "haproxy-config",
         "Print an HAProxy configuration that load-balances this cluster's API servers.",
-        print_haproxy_config, &flags.directory);
+        print_haproxy_config);
     haproxy->add_option("--from", flags.from,
                         "Path of the haproxy.cfg in use. Its --bind, --balancers, --patience and "
                         "--user are kept unless they are given again.");
@@ -150,16 +147,14 @@ void add_balancer_commands(CLI::App& app, int* exit_code) {
         "--user", [](const std::string& user) { flags.user = user; },
         "User and group that HAProxy switches to, in the chroot /var/lib/haproxy. With \"\", "
         "HAProxy keeps its privileges. Default: haproxy.");
-    haproxy
-        ->add_option("--balancers", flags.balancers,
-                     "Load balancer hosts that share a virtual IP, each as NAME=ADDRESS, where "
-                     "NAME is the hostname.")
-        ->delimiter(',');
-    add_sync_command(app, exit_code);
-    auto* keepalived = host_command(app, exit_code, "keepalived-config",
+    add_list(haproxy, "--balancers", flags.balancers,
+             "Load balancer hosts that share a virtual IP, each as NAME=ADDRESS, where "
+             "NAME is the hostname.");
+    add_sync_command(app);
+    auto* keepalived = host_command(app, "keepalived-config",
                                     "Print a Keepalived configuration that fails a virtual IP over "
                                     "between two load balancer hosts.",
-                                    print_keepalived_config, &flags.directory);
+                                    print_keepalived_config);
     keepalived
         ->add_option("--address", flags.floating,
                      "Virtual IP with its prefix length, such as 10.0.0.9/24.")
@@ -168,18 +163,12 @@ void add_balancer_commands(CLI::App& app, int* exit_code) {
         ->add_option("--interface", flags.interface,
                      "Network interface that carries the virtual IP.")
         ->capture_default_str();
-    keepalived
-        ->add_option(
-            "--priority", flags.priority,
-            "VRRP priority. The healthy host with the highest priority holds the virtual IP.")
-        ->check(CLI::Range(1, 254))
-        ->capture_default_str();
-    keepalived
-        ->add_option("--router-id", flags.router_id,
-                     "VRRP router ID. It must differ between clusters on one network segment.")
-        ->check(CLI::Range(1, 255))
-        ->capture_default_str();
-    file_command(app, exit_code, "wake-clients",
+    add_number(keepalived, "--priority", flags.priority,
+               "VRRP priority. The healthy host with the highest priority holds the virtual IP.", 1,
+               254);
+    add_number(keepalived, "--router-id", flags.router_id,
+               "VRRP router ID. It must differ between clusters on one network segment.", 1, 255);
+    file_command(app, "wake-clients",
                  "Make the clients of the failed load balancer reconnect. Keepalived runs this "
                  "command on the host that takes over the virtual IP.",
                  wake)

@@ -1,5 +1,3 @@
-#include "tools/coxctl/cluster_commands.h"
-
 #include <fmt/format.h>
 #include <unistd.h>
 
@@ -15,6 +13,9 @@
 #include "hosts/local/manifests.h"
 #include "hosts/system/shell.h"
 #include "tools/coxctl/cluster_status.h"
+#include "tools/coxctl/commands.h"
+#include "tools/coxctl/store_client.h"
+#include "hosts/system/progress.h"
 
 namespace tools {
 
@@ -22,12 +23,6 @@ namespace {
 
 constexpr base::Millis kReadyTimeout{30'000};
 constexpr const char* kClusterVariable = "COXCTL_CLUSTER_DIR";
-
-int report(const base::Status& status) {
-    if (status) return 0;
-    fmt::print(stderr, "coxctl: {}\n", status.error().message);
-    return 1;
-}
 
 // The flags of up, clone and run.
 struct StartFlags {
@@ -242,7 +237,7 @@ void add_start_flags(CLI::App* app, StartFlags& flags) {
 
 std::vector<std::string> g_command;  // of run
 
-void add_run_command(CLI::App* cluster, int* exit_code) {
+void add_run_command(CLI::App* cluster) {
     static constexpr int kNoCluster = 125;  // as with env and docker run
     static StartFlags flags{.options = {.members = 1, .hollow_nodes = -1}};
     static bool until_eof = false;
@@ -262,11 +257,12 @@ void add_run_command(CLI::App* cluster, int* exit_code) {
     app->add_flag("--until-eof", until_eof,
                   "Instead of running a command, print the kubeconfig's path and wait until "
                   "standard input is closed.");
-    app->callback([exit_code] {
-        if (g_command.empty() != until_eof) throw CLI::RequiredError("Either -- COMMAND or --until-eof");
+    app->callback([] {
+        if (g_command.empty() != until_eof)
+            throw CLI::RequiredError("Either -- COMMAND or --until-eof");
         const auto code = run_with_cluster(flags, g_command);
-        if (!code) report(code.error());
-        *exit_code = code.value_or(kNoCluster);
+        if (!code) say("coxctl: {}", code.error().message);
+        set_exit_code(code.value_or(kNoCluster));
     });
 }
 
@@ -280,7 +276,7 @@ int take_cluster_run_command(int argc, char** argv) {
     return static_cast<int>(mark - argv);
 }
 
-void add_cluster_commands(CLI::App& app, int* exit_code) {
+void add_cluster_commands(CLI::App& app) {
     auto* cluster =
         app.add_subcommand("cluster", "Run a local cluster as processes on this machine.");
     cluster->require_subcommand(1);
@@ -290,11 +286,9 @@ void add_cluster_commands(CLI::App& app, int* exit_code) {
     static std::string format = "table";
     static std::string which;
     static bool remove = false;
-    auto command = [&](const char* name, const char* help) {
-        auto* sub = cluster->add_subcommand(name, help);
-        // CLI11 also applies the variable to the commands that were not chosen.
-        const auto set = [sub](const std::string& value) {
-            if (!sub->parsed()) return;
+    auto command = [&](const char* name, const char* help, base::Status (*run)()) {
+        auto* sub = plain_command(*cluster, name, help, run);
+        const auto set = [](const std::string& value) {
             if (value.empty()) throw CLI::RequiredError("--cluster");
             options.directory = value;
         };
@@ -307,7 +301,8 @@ void add_cluster_commands(CLI::App& app, int* exit_code) {
     };
     auto* up_command = command("up",
                                "Create a local cluster, or start the stopped processes of an "
-                               "existing one, and wait until it is healthy.");
+                               "existing one, and wait until it is healthy.",
+                               [] { return up(flags); });
     add_creation_flags(up_command, flags);
     up_command->add_option(
         "--base-port", options.base_port,
@@ -315,44 +310,43 @@ void add_cluster_commands(CLI::App& app, int* exit_code) {
         "free ports are chosen. If it includes 10257 or 10259, m1 does not serve "
         "health and metrics on that port.");
     add_start_flags(up_command, flags);
-    up_command->callback([exit_code] { *exit_code = report(up(flags)); });
 
-    add_run_command(cluster, exit_code);
+    add_run_command(cluster);
 
-    auto* clone_command = command(
-        "clone", "Start an independent copy of a running or stopped cluster, on ports of its own.");
     static std::string destination;
+    const auto clone = [] {
+        flags.original = std::exchange(options.directory, destination);
+        return up(flags);
+    };
+    auto* clone_command = command(
+        "clone", "Start an independent copy of a running or stopped cluster, on ports of its own.",
+        clone);
     clone_command->add_option("--to", destination, "Empty or new directory for the copy.")
         ->required();
     clone_command->add_option("--base-port", options.base_port,
                               "First port of the copy's range. Default: free ports are chosen.");
     add_start_flags(clone_command, flags);
-    clone_command->callback([exit_code] {
-        flags.original = std::exchange(options.directory, destination);
-        *exit_code = report(up(flags));
-    });
 
-    auto* down_command = command("down", "Stop all processes of the local cluster.");
-    down_command->add_flag("--remove", remove, "Also delete the cluster's directory.");
-    down_command->callback([exit_code] { *exit_code = report(down(options.directory, remove)); });
+    command("down", "Stop all processes of the local cluster.", [] {
+        return down(options.directory, remove);
+    })->add_flag("--remove", remove, "Also delete the cluster's directory.");
 
     auto* status_command =
         command("status",
                 "Show each member's health and endpoints, and the current leaders. Exit with 1 if "
-                "the cluster has no quorum, or no API server.");
+                "the cluster has no quorum, or no API server.",
+                [] { return print_cluster(options.directory, format); });
     status_command->add_option("-o,--output", format, "Output format: table or json.")
         ->check(CLI::IsMember({"table", "json"}))
         ->capture_default_str();
-    status_command->callback(
-        [exit_code] { *exit_code = report(print_cluster(options.directory, format)); });
 
     auto member_command = [&](const char* name, const char* help, auto run) {
-        auto* sub = command(name, help);
-        sub->add_option("member", which,
-                        "Member name, member ID, or \"leader\". In a cluster with --separate, also "
-                        "a process's name, or \"controllers\" or \"scheduler\" for their leader.")
+        command(name, help, run)
+            ->add_option(
+                "member", which,
+                "Member name, member ID, or \"leader\". In a cluster with --separate, also "
+                "a process's name, or \"controllers\" or \"scheduler\" for their leader.")
             ->required();
-        sub->callback([exit_code, run] { *exit_code = report(run()); });
     };
     member_command("stop-member", "Stop a member gracefully (SIGTERM).",
                    [] { return signal_member(options.directory, which, SIGTERM); });

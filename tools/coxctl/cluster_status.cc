@@ -81,26 +81,24 @@ ClusterReport report_on(const Cluster& cluster) {
 }
 
 void print_status_table(const Cluster& cluster, const boost::json::value& status) {
-    const auto text = [](const boost::json::value& object, const char* key) {
-        return std::string(object.at(key).as_string());
-    };
     Table members({"NAME", "ID", "PID", "HEALTHY", "LEADER", "REVISION", "API"});
     for (const auto& member : status.at("members").as_array())
-        members.add(text(member, "name"), text(member, "id"), member.at("pid").as_int64(),
-                    member.at("healthy").as_bool() ? "yes" : "no",
+        members.add(string_at(member, "/name"), string_at(member, "/id"),
+                    member.at("pid").as_int64(), member.at("healthy").as_bool() ? "yes" : "no",
                     member.at("leader").as_bool() ? "yes" : "no", member.at("revision").as_int64(),
-                    text(member, "api"));
+                    string_at(member, "/api"));
     members.print();
     if (const auto& processes = status.at("processes").as_array(); !processes.empty()) {
         Table table({"PROCESS", "PID", "STATE"});
         for (const auto& process : processes)
-            table.add(text(process, "name"), process.at("pid").as_int64(), text(process, "state"));
+            table.add(string_at(process, "/name"), process.at("pid").as_int64(),
+                      string_at(process, "/state"));
         fmt::print("\n{}\n", table.text());
     }
     if (cluster.has_haproxy())
         fmt::print("haproxy  {} (pid {})\n", cluster.api_url(), cluster.daemon("haproxy").pid());
     fmt::print("controllers run on: {}\nscheduler runs on: {}\nkubeconfig: {}\n",
-               text(status, "controllers_leader"), text(status, "scheduler_leader"),
+               string_at(status, "/controllers_leader"), string_at(status, "/scheduler_leader"),
                cluster.kubeconfig_path());
 }
 

@@ -10,26 +10,18 @@
 
 namespace tools {
 
-void add_credential_commands(CLI::App& app, int* exit_code) {
-    static std::string directory = kHostDirectory, argument;
+void add_credential_commands(CLI::App& app) {
+    static std::string argument;
     static std::vector<std::string> lost;
     static KubeconfigRequest request;
     static RollingOptions restart;
-    const auto add = [exit_code](CLI::App* parent, const char* name, const char* help,
-                                 base::Status (*run)(const MasterHost&)) {
-        const auto on_host = [run]() -> base::Status {
-            TRY(const MasterHost host, MasterHost::open(directory));
-            return run(host);
-        };
-        return host_command(*parent->require_subcommand(1), exit_code, name, help, on_host,
-                            &directory);
-    };
 
     auto* token = app.get_subcommand("token");
-    add(token, "list", "List the join tokens and bootstrap tokens, without their secrets.",
-        [](const auto& host) { return print_tokens(host, as_json()); });
-    add(token, "delete", "Delete a join token or a bootstrap token.",
-        [](const auto& host) { return delete_token(host, argument); })
+    node_command(*token, "list",
+                 "List the join tokens and bootstrap tokens, without their secrets.",
+                 [](const auto& host) { return print_tokens(host, as_json()); });
+    node_command(*token, "delete", "Delete a join token or a bootstrap token.",
+                 [](const auto& host) { return delete_token(host, argument); })
         ->add_option("id", argument, "ID of the token, or the whole token.")
         ->required();
 
@@ -40,32 +32,36 @@ void add_credential_commands(CLI::App& app, int* exit_code) {
             TRY(const Cluster cluster, open_local_cluster());
             return print_kubeconfig(cluster, request);
         }
-        TRY(const MasterHost host, MasterHost::open(directory));
+        TRY(const MasterHost host, MasterHost::open(host_directory()));
         return print_kubeconfig(host, request);
     };
-    auto* create =
-        host_command(*kubeconfig->require_subcommand(1), exit_code, "create",
-                     "Print a kubeconfig with a new client certificate.", issue, &directory);
+    auto* create = host_command(*kubeconfig->require_subcommand(1), "create",
+                                "Print a kubeconfig with a new client certificate.", issue);
     add_cluster_option(create);
     create->add_option("--user", request.user, "Name of the user.")->required();
     create->add_option("--group", request.groups, "Group of the user. Repeat it for several.");
     create->add_option("--ttl", request.ttl, "Lifetime of the certificate, as a duration.")
         ->capture_default_str();
 
-    auto* revoke = app.add_subcommand("revoke", "Lock out leaked credentials.");
-    add(revoke, "kubeconfig", "Revoke the client certificate of a kubeconfig.",
-        [](const auto& host) { return revoke_kubeconfig(host, argument); })
+    auto* revoke =
+        app.add_subcommand("revoke", "Lock out leaked credentials.")->require_subcommand(1);
+    node_command(*revoke, "kubeconfig", "Revoke the client certificate of a kubeconfig.",
+                 [](const auto& host) { return revoke_kubeconfig(host, argument); })
         ->add_option("file", argument, "Path of the kubeconfig.")
         ->required();
-    add(revoke, "user", "Revoke all client certificates that were issued to a user until now.",
-        [](const auto& host) { return revoke_user(host, argument); })
+    node_command(*revoke, "user",
+                 "Revoke all client certificates that were issued to a user until now.",
+                 [](const auto& host) { return revoke_user(host, argument); })
         ->add_option("name", argument, "Name of the user.")
         ->required();
     const auto replace = [](const auto& host) { return revoke_keys(host, lost, restart); };
-    auto* cas = add(revoke, "old-cas", "Stop trusting all but the newest CAs. All members restart.",
-                    [](const auto& host) { return revoke_old_cas(host, restart); });
-    auto* keys = add(revoke, "keys", "Replace all CAs and keys. All members restart.", replace);
-    auto* node = add(revoke, "node",
+    auto* cas = node_command(*revoke, "old-cas",
+                             "Stop trusting all but the newest CAs. All members restart.",
+                             [](const auto& host) { return revoke_old_cas(host, restart); });
+    auto* keys =
+        node_command(*revoke, "keys", "Replace all CAs and keys. All members restart.", replace);
+    auto* node =
+        node_command(*revoke, "node",
                      "Remove a lost control-plane node, and replace all CAs and keys.", replace);
     node->add_option("name", lost, "Names of the lost nodes or standbys.")->required();
     for (auto* one : {cas, keys, node}) {

@@ -7,7 +7,6 @@
 #include "hosts/doctor/output.h"
 #include "hosts/local/cluster.h"
 #include "hosts/local/local_doctor.h"
-#include "hosts/worker/service.h"
 #include "hosts/worker/worker_host.h"
 #include "tools/coxctl/host_commands.h"
 #include "tools/coxctl/store_client.h"
@@ -16,7 +15,6 @@ namespace tools {
 namespace {
 
 struct DoctorFlags {
-    std::string directory = kHostDirectory;
     DoctorOptions options{.allows_for_latency = true};
     std::string bundle;
 };
@@ -57,48 +55,47 @@ base::Status report_bundle(const base::Status& written, const std::string& path)
     return {};
 }
 
-base::Status examine_local_cluster(const std::string& directory, const DoctorFlags& given,
-                                   int* exit_code) {
+base::Status examine_local_cluster(const std::string& directory, const DoctorFlags& given) {
     const auto diagnosis = diagnose_local_cluster(directory, given.options.timeout);
     if (!diagnosis) {
         TRY_VOID(open_local_cluster());  // its error names the flag
         return diagnosis.error();
     }
-    *exit_code = print_diagnosis(*diagnosis, false);
+    set_exit_code(print_diagnosis(*diagnosis, false));
     if (given.bundle.empty()) return {};
     return report_bundle(write_local_support_bundle(directory, *diagnosis, given.bundle),
                          given.bundle);
 }
 
-base::Status run_doctor(const DoctorFlags& given, int* exit_code) {
+base::Status run_doctor(const DoctorFlags& given) {
     if (const std::string local = local_cluster_directory(); !local.empty())
-        return examine_local_cluster(local, given, exit_code);
-    const auto host = MasterHost::open(given.directory);
-    if (!host && Cluster::open_even_if_moved(given.directory))
-        return examine_local_cluster(given.directory, given, exit_code);
+        return examine_local_cluster(local, given);
+    const auto host = MasterHost::open(host_directory());
+    if (!host && Cluster::open_even_if_moved(host_directory()))
+        return examine_local_cluster(host_directory(), given);
     const base::Status usable = host ? check_own_certificates(host->files()) : host.error();
     Facts facts =
         usable ? gather_facts(*host, given.options) : Facts{.host_error = usable.error().message};
-    if (has_worker(given.directory)) {
+    if (has_worker(host_directory())) {
         facts.is_only_worker = !host && host.error().code == base::Code::kNotFound;
         for (const std::string& line : worker_problems())
             if (!facts.kubelets || !facts.kubelets->problems.contains(line))
                 facts.worker_problems.push_back(line);
     }
-    *exit_code = print_diagnosis(diagnose(facts), facts.is_only_worker);
+    set_exit_code(print_diagnosis(diagnose(facts), facts.is_only_worker));
     if (given.bundle.empty() || !host) return {};
     return report_bundle(write_support_bundle(*host, facts, given.bundle), given.bundle);
 }
 
 }  // namespace
 
-void add_doctor_command(CLI::App& app, int* exit_code) {
+void add_doctor_command(CLI::App& app) {
     static DoctorFlags given;
     auto* doctor = host_command(
-        app, exit_code, "doctor",
+        app, "doctor",
         "Check the whole cluster, and print each fault with its cure. The exit code is 1 for "
         "errors, 2 if there are only warnings, and 3 if a check did not finish.",
-        [exit_code] { return run_doctor(given, exit_code); }, &given.directory);
+        [] { return run_doctor(given); });
     add_cluster_option(doctor);
     add_timeout_option(doctor, &given.options.timeout, "Time for all checks together.")
         ->each([](const std::string&) { given.options.allows_for_latency = false; });

@@ -3,7 +3,6 @@
 #include <fmt/format.h>
 #include <google/protobuf/message.h>
 
-#include <algorithm>
 #include <boost/json.hpp>
 #include <map>
 

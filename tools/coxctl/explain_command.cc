@@ -15,8 +15,8 @@
 #include "hosts/system/table.h"
 #include "scheduler/framework.h"
 #include "scheduler/view.h"
-#include "tools/coxctl/explain_command.h"
 #include "tools/coxctl/store_client.h"
+#include "tools/coxctl/commands.h"
 
 namespace tools {
 namespace {
@@ -152,9 +152,9 @@ base::Status explain(Flags flags) {
 
 }  // namespace
 
-void add_explain_command(CLI::App& app, int* exit_code) {
+void add_explain_command(CLI::App& app) {
     static Flags flags;
-    auto* command = file_command(app, exit_code, "explain-scheduling",
+    auto* command = file_command(app, "explain-scheduling",
                                  "Show, for each node, why a pod does not fit or how the "
                                  "scheduler's plugins score the node.",
                                  [] { return explain(flags); });

@@ -6,8 +6,8 @@
 #include <numeric>
 #include <sstream>
 
-#include "tools/coxctl/cluster_commands.h"
 #include "tools/coxctl/command_line.h"
+#include "tools/coxctl/commands.h"
 #include "tools/describe.h"
 
 namespace tools {

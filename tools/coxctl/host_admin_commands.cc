@@ -1,15 +1,12 @@
 // `coxctl token`, `certs`, `secrets` and `runbook`: on a master's host.
 
-#include <fmt/chrono.h>
 #include <fmt/format.h>
 
 #include <fmt/ranges.h>
 #include <CLI/CLI.hpp>
 #include <algorithm>
 #include <boost/json.hpp>
-#include <thread>
 
-#include "base/duration.h"
 #include "base/file.h"
 #include "client/kubeconfig.h"
 #include "hosts/keys/api_names.h"
@@ -21,12 +18,14 @@
 #include "hosts/operations/revocation.h"
 #include "hosts/operations/runbook.h"
 #include "hosts/operations/secrets.h"
+#include "hosts/system/retry.h"
 #include "hosts/system/shell.h"
 #include "hosts/objects/cluster_profile.h"
 #include "hosts/system/table.h"
 #include "kvstore/proto/rpc.pb.h"
 #include "tools/coxctl/host_commands.h"
 #include "tools/coxctl/store_client.h"
+#include "hosts/operations/credentials.h"
 
 namespace tools {
 
@@ -35,7 +34,6 @@ namespace json = boost::json;
 namespace {
 
 struct Flags {
-    std::string directory = kHostDirectory;
     int uses = 1;
     std::string life = "1h";
     bool authority = false;
@@ -51,15 +49,8 @@ struct Flags {
     std::string page;
 } flags;
 
-base::Result<MasterHost> this_host() {
-    return MasterHost::open(flags.directory);
-}
-
-base::Status create_token() {
-    TRY(const MasterHost host, this_host());
-    TRY(const base::Millis life, base::parse_duration("--ttl", flags.life));
-    const auto seconds = std::chrono::duration_cast<std::chrono::seconds>(life);
-    if (seconds.count() < 1) return base::invalid_argument("--ttl must be at least 1s");
+base::Status create_token(const MasterHost& host) {
+    TRY(const std::chrono::seconds seconds, parse_ttl(flags.life));
     TRY_VOID(host.check_not_standby());
     if (!flags.replaces.empty()) {
         TRY(const Target store, host_target(host));
@@ -91,6 +82,14 @@ struct Row {
     net::CertificateInfo info;
 };
 
+base::Status add_row(const char* what, const std::string& file, std::string_view pem,
+                     std::vector<Row>* out) {
+    auto info = net::parse_certificate(pem);
+    if (!info) return info.error().with_context(file);
+    out->push_back({what, file, std::move(*info)});
+    return {};
+}
+
 base::Result<std::vector<Row>> local_certificates() {
     TRY(const Cluster cluster, open_local_cluster());
     std::vector<Row> out;
@@ -108,35 +107,26 @@ base::Result<std::vector<Row>> local_certificates() {
     for (const auto& [what, name] : files) {
         const std::string file = cluster.pki(name + ".crt");
         TRY(const std::string pem, base::read_file(file));
-        auto info = net::parse_certificate(pem);
-        if (!info) return info.error().with_context(file);
-        out.push_back({what, file, std::move(*info)});
+        TRY_VOID(add_row(what, file, pem, &out));
     }
     return out;
 }
 
 base::Result<std::vector<Row>> host_certificates() {
-    TRY(const MasterHost host, this_host());
+    TRY(const MasterHost host, MasterHost::open(host_directory()));
     std::vector<Row> out;
-    const auto add = [&out](const char* what, const std::string& file,
-                            std::string_view pem) -> base::Status {
-        auto info = net::parse_certificate(pem);
-        if (!info) return info.error().with_context(file);
-        out.push_back({what, file, std::move(*info)});
-        return {};
-    };
     const hosts::HostFiles& files = host.files();
     TRY(const std::string master, base::read_file(files.master()));
-    TRY_VOID(add("master", files.master(), master));
+    TRY_VOID(add_row("master", files.master(), master, &out));
     TRY(const api::Kubeconfig admin, api::read_kubeconfig(files.kubeconfig()));
-    TRY_VOID(add("administrator", files.kubeconfig(),
-                 admin.client.tls.value_or(net::ClientTls()).certificate.pem));
+    TRY_VOID(add_row("administrator", files.kubeconfig(),
+                     admin.client.tls.value_or(net::ClientTls()).certificate.pem, &out));
     // It is missing until the server has run in this release.
     const ApiConfig own = host.config().value_or(Config()).api;
     const std::string kubelet_client =
         own.kubelet_certificate.empty() ? files.kubelet_client() : own.kubelet_certificate;
     if (const auto pem = base::read_file(kubelet_client))
-        TRY_VOID(add("kubelet client", kubelet_client, *pem));
+        TRY_VOID(add_row("kubelet client", kubelet_client, *pem, &out));
     TRY(const hosts::Keyring keyring, files.open_keyring());
     if (keyring.is_adopted)
         for (const auto& [what, file] :
@@ -145,10 +135,10 @@ base::Result<std::vector<Row>> host_certificates() {
               {"front-proxy CA", own.authentication.front_proxy.ca_file}}) {
             if (file.empty()) continue;
             TRY(const std::string pem, base::read_file(file));
-            TRY_VOID(add(what, file, pem));
+            TRY_VOID(add_row(what, file, pem, &out));
         }
     for (const auto& a : keyring.external_cas)
-        TRY_VOID(add("external CA", files.users_authority(), a.pair.certificate));
+        TRY_VOID(add_row("external CA", files.users_authority(), a.pair.certificate, &out));
     // A replaced CA stays in the keyring long after it has expired.
     const auto is_in_use = [](const hosts::Authorities& all, const hosts::Authority& ca) {
         const auto info = net::parse_certificate(ca.pair.certificate);
@@ -157,10 +147,11 @@ base::Result<std::vector<Row>> host_certificates() {
     };
     for (const auto& a : keyring.masters)
         if (is_in_use(keyring.masters, a))
-            TRY_VOID(add("authority of masters", files.authority(), a.pair.certificate));
+            TRY_VOID(add_row("authority of masters", files.authority(), a.pair.certificate, &out));
     for (const auto& a : keyring.users)
         if (is_in_use(keyring.users, a))
-            TRY_VOID(add("authority of users", files.users_authority(), a.pair.certificate));
+            TRY_VOID(
+                add_row("authority of users", files.users_authority(), a.pair.certificate, &out));
     return out;
 }
 
@@ -171,20 +162,6 @@ base::Status certs_status() {
         return std::chrono::duration_cast<std::chrono::hours>(row.info.not_after - now).count() /
                24;
     };
-    const auto end = [](const Row& row) {
-        return fmt::format("{:%Y-%m-%dT%H:%M:%SZ}",
-                           fmt::gmtime(hosts::Clock::to_time_t(row.info.not_after)));
-    };
-    if (as_json()) {
-        json::array list;
-        for (const auto& row : rows)
-            list.push_back(json::object{{"what", row.what},
-                                        {"name", row.info.common_name},
-                                        {"ends", end(row)},
-                                        {"issuer", row.info.issuer},
-                                        {"file", row.file}});
-        return print_json(json::object{{"certificates", std::move(list)}}), base::Status();
-    }
     Table table({"WHAT", "NAME", "ENDS", "DAYS", "FILE"});
     // Scripts compare the JSON values, so only the table has the usual terms.
     const auto role = [](std::string_view what) -> std::string_view {
@@ -192,27 +169,30 @@ base::Status certs_status() {
         if (what == "authority of users") return "user CA";
         return what == "master" ? "control-plane node" : what;
     };
-    for (const auto& row : rows)
-        table.add(role(row.what), row.info.common_name, end(row), days(row), row.file);
-    table.print();
-    return {};
+    json::array list;
+    for (const auto& row : rows) {
+        const std::string end = utc_text(row.info.not_after);
+        table.add(role(row.what), row.info.common_name, end, days(row), row.file);
+        list.push_back(json::object{{"what", row.what},
+                                    {"name", row.info.common_name},
+                                    {"ends", end},
+                                    {"issuer", row.info.issuer},
+                                    {"file", row.file}});
+    }
+    return print_result({{"certificates", std::move(list)}}, table.text());
 }
 
 // Listeners look at their files every other second.
 base::Status wait_until_served(const MasterHost& host, const hosts::Keyring& keyring) {
-    constexpr base::Millis kPatience{10'000}, kPause{100}, kCallTimeout{2000};
+    constexpr base::Millis kPatience{10'000}, kCallTimeout{2000};
     net::ClientTls newest;
     newest.ca = net::PemSource::from_text(keyring.api_cas().front().pair.certificate);
     newest.ca.pem += hosts::believed(keyring.external_cas);
-    const auto until = std::chrono::steady_clock::now() + kPatience;
-    for (;;) {
-        const auto answer = http_call(host.api_url() + "/livez", newest, kCallTimeout);
-        if (answer) return {};
-        if (std::chrono::steady_clock::now() > until)
-            return answer.error().with_context(
-                "the running control plane has not loaded the new certificates");
-        std::this_thread::sleep_for(kPause);
-    }
+    const auto answer = retry_for(
+        kPatience, [&] { return http_call(host.api_url() + "/livez", newest, kCallTimeout); });
+    if (answer) return {};
+    return answer.error().with_context(
+        "the running control plane has not loaded the new certificates");
 }
 
 base::Status replace_external_cas(const MasterHost& host, hosts::Keyring* keyring) {
@@ -231,8 +211,7 @@ base::Status replace_external_cas(const MasterHost& host, hosts::Keyring* keyrin
     return {};
 }
 
-base::Status certs_renew() {
-    TRY(const MasterHost host, this_host());
+base::Status certs_renew(const MasterHost& host) {
     for (const auto& name : flags.names)
         if (auto valid = hosts::parse_api_name(name); !valid)
             return valid.error().with_context("--add-name");
@@ -255,9 +234,8 @@ base::Status certs_renew() {
         if (!flags.external_ca.empty())
             if (const auto done = replace_external_cas(host, keyring); !done)
                 return done.error().with_context("--external-ca " + flags.external_ca);
-        if (!flags.authority) return {};
-        TRY(const bool changed, hosts::renew(keyring, host.lifetimes(), hosts::Clock::now(), true));
-        (void)changed;
+        if (flags.authority)
+            TRY_VOID(hosts::renew(keyring, host.lifetimes(), hosts::Clock::now(), true));
         return {};
     };
     const bool for_all = flags.authority || !flags.names.empty() ||
@@ -301,7 +279,7 @@ base::Status certs_renew() {
 // --- secrets
 
 base::Status secrets_status() {
-    if (local_cluster_directory().empty()) return print_secrets_status(flags.directory, as_json());
+    if (local_cluster_directory().empty()) return print_secrets_status(host_directory(), as_json());
     TRY(const Cluster cluster, open_local_cluster());
     TRY(const Target store, target_of(cluster));
     return print_secrets_status(store, as_json());
@@ -310,8 +288,7 @@ base::Status secrets_status() {
 // --- the runbook
 
 // The masters, as far as this one knows them: it must not take a majority to read what to do.
-base::Result<RunbookFacts> runbook_facts() {
-    TRY(const MasterHost host, this_host());
+base::Result<RunbookFacts> runbook_facts(const MasterHost& host) {
     RunbookFacts facts;
     facts.host = host.name();
     facts.directory = host.files().directory();
@@ -343,8 +320,8 @@ json::object to_json(const RunbookPage& page) {
     return {{"name", page.name}, {"title", page.title}, {"steps", std::move(steps)}};
 }
 
-base::Status print_runbook() {
-    TRY(const RunbookFacts facts, runbook_facts());
+base::Status print_runbook(const MasterHost& host) {
+    TRY(const RunbookFacts facts, runbook_facts(host));
     json::array chosen;
     std::string text, names;
     for (const auto& page : runbook(facts)) {
@@ -356,34 +333,21 @@ base::Status print_runbook() {
     if (chosen.empty())
         return base::invalid_argument("no such runbook page: " + flags.page + "; the pages are " +
                                       names);
-    if (as_json())
-        print_json(json::object{{"pages", std::move(chosen)}});
-    else
-        fmt::print("{}", text);
-    return {};
+    return print_result({{"pages", std::move(chosen)}}, text);
 }
 
 }  // namespace
 
-void add_host_admin_commands(CLI::App& app, int* exit_code) {
-    const auto command = [exit_code](CLI::App& parent, const char* name, const char* help,
-                                     base::Status (*run)()) {
-        return host_command(parent, exit_code, name, help, run, &flags.directory);
-    };
-    const auto add_dry_run = [](CLI::App* sub) {
-        sub->add_flag("--dry-run", flags.dry_run,
-                      "Print the planned steps without changing anything.");
-    };
+void add_host_admin_commands(CLI::App& app) {
     auto* token = app.add_subcommand(
         "token",
         "Manage the tokens with which control-plane nodes, standbys and worker nodes join.");
     token->require_subcommand(1);
-    auto* create = command(*token, "create",
-                           "Create a join token and print the command to run on the joining host.",
-                           create_token);
-    create->add_option("--uses", flags.uses, "Number of hosts that can join with the token.")
-        ->check(CLI::Range(1, 99))
-        ->capture_default_str();
+    auto* create = node_command(
+        *token, "create", "Create a join token and print the command to run on the joining host.",
+        create_token);
+    add_number(create, "--uses", flags.uses, "Number of hosts that can join with the token.", 1,
+               99);
     create->add_option("--ttl", flags.life, "Lifetime of the token, as a duration such as 1h.")
         ->capture_default_str();
 
@@ -408,50 +372,48 @@ void add_host_admin_commands(CLI::App& app, int* exit_code) {
     auto* certs = app.add_subcommand(
         "certs", "Inspect and renew the certificates of this control-plane node.");
     certs->require_subcommand(1);
-    add_cluster_option(command(*certs, "status", "List the certificates with their purposes and expiry dates.",
-            certs_status));
-    auto* renew = command(*certs, "renew",
-                          "Renew this node's certificates now. A running control plane also renews "
-                          "them automatically.",
-                          certs_renew);
+    add_cluster_option(host_command(*certs, "status",
+                                    "List the certificates with their purposes and expiry dates.",
+                                    certs_status));
+    auto* renew =
+        node_command(*certs, "renew",
+                     "Renew this node's certificates now. A running control plane also renews "
+                     "them automatically.",
+                     certs_renew);
     renew->add_flag("--authority", flags.authority,
                     "Also rotate the cluster's CAs. The old CAs stay trusted until they expire, or "
                     "until coxctl revoke old-cas.");
-    renew
-        ->add_option("--add-name", flags.names,
-                     "Add a host or host:port at which clients reach the API to the serving "
-                     "certificates of all control-plane nodes.")
-        ->delimiter(',');
-    renew
-        ->add_option("--remove-name", flags.removed_names,
-                     "Remove a name that --add-name or init --api-address added from all serving "
-                     "certificates.")
-        ->delimiter(',');
+    add_list(renew, "--add-name", flags.names,
+             "Add a host or host:port at which clients reach the API to the serving "
+             "certificates of all control-plane nodes.");
+    add_list(renew, "--remove-name", flags.removed_names,
+             "Remove a name that --add-name or init --api-address added from all serving "
+             "certificates.");
     renew->add_option("--external-ca", flags.external_ca,
                       "Replace the trusted external CAs of a migrated cluster with this PEM file.");
     renew->add_flag("--force", flags.drops_cas,
                     "Let --external-ca drop a trusted CA, or --remove-name the VIP.");
-    add_dry_run(renew);
+    add_dry_run_flag(renew, &flags.dry_run);
 
     auto* secrets = app.add_subcommand("secrets", "Manage the encryption of Secrets at rest.");
     secrets->require_subcommand(1);
-    add_cluster_option(command(*secrets, "status", "Show the current key and how the Secrets are stored.",
-            secrets_status));
+    add_cluster_option(host_command(*secrets, "status",
+                                    "Show the current key and how the Secrets are stored.",
+                                    secrets_status));
     for (const auto& one :
          {std::pair("enable", "Turn encryption on and encrypt the existing Secrets."),
           {"rotate", "Create a new key and re-encrypt all Secrets with it."},
           {"disable", "Turn encryption off and store all Secrets in plaintext."}}) {
-        const auto run = [verb = one.first] {
-            return run_secrets_command(flags.directory, verb, {.dry_run = flags.dry_run});
+        const auto run = [verb = one.first](const MasterHost& host) {
+            return run_secrets_command(host, verb, {.dry_run = flags.dry_run});
         };
-        add_dry_run(
-            host_command(*secrets, exit_code, one.first, one.second, run, &flags.directory));
+        add_dry_run_flag(node_command(*secrets, one.first, one.second, run), &flags.dry_run);
     }
-    command(*secrets, "export", "Print the secret keys as an EncryptionConfiguration.",
-            [] { return print_secrets_configuration(flags.directory); });
+    node_command(*secrets, "export", "Print the secret keys as an EncryptionConfiguration.",
+                 print_secrets_configuration);
 
-    command(app, "runbook", "Print the disaster recovery procedures for this cluster.",
-            print_runbook)
+    node_command(app, "runbook", "Print the disaster recovery procedures for this cluster.",
+                 print_runbook)
         ->add_option("page", flags.page, "Name of the one page to print. Default: all pages.");
 }
 

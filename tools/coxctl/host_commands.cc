@@ -26,10 +26,8 @@
 #include "hosts/system/shell.h"
 #include "hosts/operations/rollout.h"
 #include "hosts/balancer/vip.h"
-#include "hosts/worker/service.h"
 #include "hosts/worker/worker_host.h"
 #include "kvstore/admin/find_identity.h"
-#include "tools/coxctl/store_client.h"
 
 namespace tools {
 
@@ -384,16 +382,10 @@ base::Status restart() {
     return tell_ready(host, false);
 }
 
-base::Status configure_service() {
-    TRY(const MasterHost host, MasterHost::open(flags.host.directory));
-    return host.configure_service();
-}
-
 // --- the command line
 
-CLI::App* command(CLI::App& app, int* exit_code, const char* name, const char* help,
-                  base::Status (*run)()) {
-    auto* sub = host_command(app, exit_code, name, help, run, &flags.host.directory);
+CLI::App* command(CLI::App& app, const char* name, const char* help, base::Status (*run)()) {
+    auto* sub = host_command(app, name, help, run, &flags.host.directory);
     add_dry_run_flag(sub, &flags.dry_run);
     return sub;
 }
@@ -410,23 +402,15 @@ void add_worker_options(CLI::App* sub) {
 
 }  // namespace
 
-void add_host_commands(CLI::App& app, int* exit_code) {
-    auto* first = command(app, exit_code, "init",
+void add_host_commands(CLI::App& app) {
+    auto* first = command(app, "init",
                           "Create a cluster with this host as its first control-plane node.", init);
     add_worker_options(first);
     add_host_options(first, &flags.host);
-    first
-        ->add_option(
-            "--api-address", flags.api_names,
-            "Host or host:port at which clients will reach the API, such as a load balancer's. It "
-            "is added to the serving certificates. Repeat the flag for several names.")
-        ->delimiter(',');
-    first
-        ->add_option("--masters", flags.masters,
-                     "Planned number of control-plane nodes, including this one. The printed join "
-                     "token admits the others.")
-        ->check(CLI::Range(1, 99))
-        ->capture_default_str();
+    add_list(first, "--api-address", flags.api_names,
+             "Host or host:port at which clients will reach the API, such as a load balancer's. It "
+             "is added to the serving certificates. Repeat the flag for several names.");
+    add_masters_option(first, &flags.masters);
     first->add_option(
         "--set", flags.settings,
         "Add a \"flag: value\" line to the configuration of every control-plane node.");
@@ -443,7 +427,7 @@ void add_host_commands(CLI::App& app, int* exit_code) {
         "That cluster's /etc/kubernetes/pki. The settings come from the manifests beside it.");
     snapshot->needs(pki);
     pki->needs(snapshot);
-    auto* other = command(app, exit_code, "join",
+    auto* other = command(app, "join",
                           "Add this host to a cluster as a control-plane node, a worker or both. "
                           "coxctl init and coxctl token create print the full command.",
                           join);
@@ -461,16 +445,16 @@ void add_host_commands(CLI::App& app, int* exit_code) {
                    "Run pods but no control plane, with a token from coxctl token create --worker.")
         ->excludes("--worker", "--force", "--state-dir", "--api-port", "--client-port",
                    "--peer-port");
-    command(app, exit_code, "start",
+    command(app, "start",
             "Start this host's control plane and worker, and wait until they are ready.", start)
         ->add_option("--address", flags.address,
                      "Change the IP address or DNS name at which other hosts reach this one.");
-    command(app, exit_code, "stop",
+    command(app, "stop",
             "Stop this host's control plane and worker until coxctl start, also across reboots. "
             "Pods keep running.",
             stop)
         ->add_flag("--force", flags.rollout.force, "Proceed although this ends the quorum.");
-    auto* again = command(app, exit_code, "restart",
+    auto* again = command(app, "restart",
                           "Restart this host's control plane if it is running, for example after "
                           "an upgrade, and wait until it is ready.",
                           restart);
@@ -480,11 +464,11 @@ void add_host_commands(CLI::App& app, int* exit_code) {
                     "coxctl doctor finds a new error.");
     add_timeout_option(again, &flags.rollout.timeout, "Time for each node to become healthy.")
         ->needs("--all");
-    host_command(app, exit_code, "configure-service",
+    node_command(app, "configure-service",
                  "Update this host's systemd unit from config.yaml without restarting it. coxctl "
                  "start and coxctl restart also do this.",
-                 configure_service, &flags.host.directory);
-    add_leave_command(app, exit_code);
+                 [](const MasterHost& host) { return host.configure_service(); });
+    add_leave_command(app);
 }
 
 }  // namespace tools

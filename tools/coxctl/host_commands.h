@@ -9,26 +9,23 @@
 #include "base/result.h"
 #include "hosts/node/master_host.h"
 #include "hosts/system/progress.h"
-
-namespace CLI {
-class App;
-class Option;
-}
+#include "tools/coxctl/store_client.h"
 
 namespace tools {
 
-void add_host_commands(CLI::App& app, int* exit_code);  // init, join, start, stop, restart
-void add_leave_command(CLI::App& app, int* exit_code);
-void add_recovery_commands(CLI::App& app, int* exit_code);
-void add_standby_commands(CLI::App& app, int* exit_code);
-void add_promote_command(CLI::App& standby, int* exit_code);
-void add_host_admin_commands(CLI::App& app, int* exit_code);
-void add_credential_commands(CLI::App& app, int* exit_code);  // after the previous one
-void add_migrate_commands(CLI::App& app, int* exit_code);
-void add_balancer_commands(CLI::App& app, int* exit_code);
-void add_doctor_command(CLI::App& app, int* exit_code);
-void add_operation_commands(CLI::App& app, int* exit_code);
-void add_snapshot_list_command(CLI::App& snapshot, int* exit_code);
+void add_host_commands(CLI::App& app);  // init, join, start, stop, restart
+void add_leave_command(CLI::App& app);
+void add_recovery_commands(CLI::App& app);
+void add_standby_commands(CLI::App& app);
+void add_promote_command(CLI::App& standby);
+void add_host_admin_commands(CLI::App& app);
+void add_credential_commands(CLI::App& app);  // after the previous one
+void add_separate_commands(CLI::App& app);
+void add_migrate_commands(CLI::App& app);
+void add_balancer_commands(CLI::App& app);
+void add_doctor_command(CLI::App& app);
+void add_operation_commands(CLI::App& app);
+void add_snapshot_list_command(CLI::App& snapshot);
 
 // --timeout, whose default is `*value`.
 CLI::Option* add_timeout_option(CLI::App* command, base::Millis* value, const char* help);
@@ -36,13 +33,20 @@ CLI::Option* add_timeout_option(CLI::App* command, base::Millis* value, const ch
 void note_ignored_cluster();
 // A command with the flag --dir, the host's directory. If it also gets add_cluster_option(), `run`
 // must prefer local_cluster_directory(). Otherwise it calls note_ignored_cluster().
-CLI::App* host_command(CLI::App& parent, int* exit_code, const char* name, const char* help,
-                       std::function<base::Status()> run, std::string* directory);
+CLI::App* host_command(CLI::App& parent, const char* name, const char* help,
+                       std::function<base::Status()> run,
+                       std::string* directory = &host_directory());
+// The same for a command that needs the control-plane node in that directory.
+CLI::App* node_command(CLI::App& parent, const char* name, const char* help,
+                       std::function<base::Status(const MasterHost&)> run,
+                       std::string* directory = &host_directory());
 struct JoinOptions;
 // Where the cluster is that this host is to join.
 void add_join_options(CLI::App* command, JoinOptions* options);
 // The flags of those that make a master.
 void add_host_options(CLI::App* command, HostOptions* options);
+void add_masters_option(CLI::App* command, int* masters);
+void add_s3_options(CLI::App* command, S3Options* options);
 void add_dry_run_flag(CLI::App* command, bool* dry_run);
 
 // Whether a person can read a rejection and repeat the command.

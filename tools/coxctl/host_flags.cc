@@ -4,7 +4,6 @@
 
 #include <CLI/CLI.hpp>
 
-#include "hosts/operations/join_host.h"
 #include "hosts/operations/separate_hosts.h"
 #include "hosts/worker/worker_host.h"
 #include "tools/coxctl/host_commands.h"
@@ -40,7 +39,7 @@ void note_ignored_cluster() {
             "COXCTL_CLUSTER_DIR");
 }
 
-CLI::App* host_command(CLI::App& parent, int* exit_code, const char* name, const char* help,
+CLI::App* host_command(CLI::App& parent, const char* name, const char* help,
                        std::function<base::Status()> run, std::string* directory) {
     const auto run_on_host = [&parent, name, directory, run = std::move(run)]() -> base::Status {
         if (local_cluster_directory().empty())
@@ -50,12 +49,21 @@ CLI::App* host_command(CLI::App& parent, int* exit_code, const char* name, const
             note_ignored_cluster();
         return run();
     };
-    auto* sub = file_command(parent, exit_code, name, help, run_on_host);
+    auto* sub = file_command(parent, name, help, run_on_host);
     sub->add_option("--dir", *directory,
                     "Directory with this node's configuration, certificates and keys.")
         ->envname("COXSWAIN_HOST_DIR")
         ->default_str(*directory);
     return sub;
+}
+
+CLI::App* node_command(CLI::App& parent, const char* name, const char* help,
+                       std::function<base::Status(const MasterHost&)> run, std::string* directory) {
+    const auto open_and_run = [directory, run = std::move(run)]() -> base::Status {
+        TRY(const MasterHost host, MasterHost::open(*directory));
+        return run(host);
+    };
+    return host_command(parent, name, help, open_and_run, directory);
 }
 
 void add_host_options(CLI::App* sub, HostOptions* o) {
@@ -82,6 +90,18 @@ void add_join_options(CLI::App* sub, JoinOptions* o) {
     sub->add_option(
         "--ca-hash", o->ca_hash,
         "Hash of the cluster CA, with which this host verifies the cluster before it joins.");
+}
+
+void add_masters_option(CLI::App* command, int* masters) {
+    add_number(command, "--masters", *masters,
+               "Planned number of control-plane nodes, including this one. The printed join token "
+               "admits the others.",
+               1, 99);
+}
+
+void add_s3_options(CLI::App* command, S3Options* options) {
+    for (const S3Flag& flag : kS3Flags)
+        command->add_option(std::string("--") + flag.name, options->*flag.value, flag.help);
 }
 
 void add_dry_run_flag(CLI::App* command, bool* dry_run) {

@@ -10,7 +10,7 @@
 #include "hosts/coordination/presence.h"
 #include "kvstore/admin/import.h"
 #include "tools/coxctl/store_client.h"
-#include "tools/coxctl/store_commands.h"
+#include "tools/coxctl/commands.h"
 
 namespace tools {
 
@@ -98,14 +98,13 @@ base::Status import_all(const ImportFlags& flags) {
 
 }  // namespace
 
-void add_import_command(CLI::App& app, int* exit_code) {
+void add_import_command(CLI::App& app) {
     static ImportFlags flags;
-    auto* command = store_command(app, exit_code, "import",
+    auto* command = store_command(app, "import",
                                   "Copy the keys of a running etcd or Coxswain cluster, or of an "
                                   "etcd snapshot, into this datastore.",
                                   [] { return import_all(flags); });
-    command->add_option("--from", flags.from, "Endpoints (host:port) of the source cluster.")
-        ->delimiter(',');
+    add_list(command, "--from", flags.from, "Endpoints (host:port) of the source cluster.");
     command->add_option("--from-snapshot", flags.snapshot,
                         "Read from this etcdctl snapshot save file instead of a running cluster.");
     command->add_option("--from-cacert", flags.tls.ca,

@@ -12,8 +12,8 @@
 #include "tools/coxctl/key_range.h"
 #include "tools/coxctl/responses.h"
 #include "tools/coxctl/store_client.h"
-#include "tools/coxctl/store_commands.h"
 #include "tools/coxctl/store_connection.h"
+#include "tools/coxctl/commands.h"
 
 namespace tools {
 
@@ -43,14 +43,6 @@ struct KeyFlags {
     bool ignores_value = false;
     bool ignores_lease = false;
 } key_flags;
-
-template <class KeyValues>
-json::array kvs_json(const KeyValues& kvs) {
-    json::array out;
-    for (const auto& kv : kvs)
-        out.push_back(kv_json(kv));
-    return out;
-}
 
 void print_range(const pb::RangeResponse& response) {
     if (print_for_write_out(response)) return;
@@ -141,8 +133,7 @@ base::Status delete_keys() {
     std::string text = fmt::format("{}\n", response.deleted());
     for (const auto& kv : response.prev_kvs())
         text += kv_text(kv);
-    print_response(response, out, text);
-    return {};
+    return print_response(response, out, text);
 }
 
 base::Status put_key() {
@@ -167,14 +158,13 @@ base::Status put_key() {
     TRY(const auto response, call(request));
     json::object out{{"revision", response.header().revision()}};
     if (response.has_prev_kv()) out["prev_kv"] = kv_json(response.prev_kv());
-    print_response(response, out,
-                   "OK\n" + (response.has_prev_kv() ? kv_text(response.prev_kv()) : ""));
-    return {};
+    return print_response(response, out,
+                          "OK\n" + (response.has_prev_kv() ? kv_text(response.prev_kv()) : ""));
 }
 
-void add_get_command(CLI::App& app, int* exit_code) {
+void add_get_command(CLI::App& app) {
     KeyFlags& flags = key_flags;
-    auto* get = etcdctl_command(app, exit_code, "get", "Print a key or a range of keys.", get_keys);
+    auto* get = etcdctl_command(app, "get", "Print a key or a range of keys.", get_keys);
     flags.range.add_to(get);
     get->add_option("--rev", flags.revision, "Read at this revision.");
     get->add_option("--limit", flags.limit, "Maximum number of keys to return.");
@@ -201,10 +191,10 @@ void add_get_command(CLI::App& app, int* exit_code) {
 
 }  // namespace
 
-void add_key_commands(CLI::App& app, int* exit_code) {
+void add_key_commands(CLI::App& app) {
     KeyFlags& flags = key_flags;
-    add_get_command(app, exit_code);
-    auto* list = etcdctl_command(app, exit_code, "list", "List the keys that have a prefix.", [] {
+    add_get_command(app);
+    auto* list = etcdctl_command(app, "list", "List the keys that have a prefix.", [] {
         key_flags.range.is_prefix = true;
         key_flags.keys_only = true;
         return get_keys();
@@ -213,7 +203,7 @@ void add_key_commands(CLI::App& app, int* exit_code) {
     list->add_option("--limit", flags.limit, "Maximum number of keys to return.");
     list->add_option("--rev", flags.revision, "Read at this revision.");
 
-    auto* put = etcdctl_command(app, exit_code, "put", "Write a key.", put_key);
+    auto* put = etcdctl_command(app, "put", "Write a key.", put_key);
     put->add_option("key", flags.range.key, "Key to write.")->required();
     auto* value = put->add_option(
         "value", flags.value, "Value to write. Without it, or with -, standard input is the value.");
@@ -223,8 +213,7 @@ void add_key_commands(CLI::App& app, int* exit_code) {
         ->excludes(value);
     put->add_flag("--ignore-lease", flags.ignores_lease, "Keep the key's current lease.");
 
-    auto* del =
-        etcdctl_command(app, exit_code, "del", "Delete a key or a range of keys.", delete_keys);
+    auto* del = etcdctl_command(app, "del", "Delete a key or a range of keys.", delete_keys);
     flags.range.add_to(del)->required();
     del->add_flag("--prev-kv", flags.prev_kv, "Also print the previous keys and values.");
     del->add_flag("--range")

@@ -6,9 +6,9 @@
 #include <boost/json.hpp>
 
 #include "base/blocking.h"
+#include "tools/coxctl/commands.h"
 #include "tools/coxctl/responses.h"
 #include "tools/coxctl/store_client.h"
-#include "tools/coxctl/store_commands.h"
 #include "tools/coxctl/store_connection.h"
 
 namespace tools {
@@ -31,9 +31,8 @@ base::Status grant_lease(std::int64_t ttl) {
     request.set_ttl(ttl);
     TRY(const auto response, call(request));
     const std::string name = lease_name(response.id());
-    print_response(response, {{"id", name}, {"ttl", response.ttl()}},
-                   fmt::format("lease {} granted with TTL({}s)\n", name, response.ttl()));
-    return {};
+    return print_response(response, {{"id", name}, {"ttl", response.ttl()}},
+                          fmt::format("lease {} granted with TTL({}s)\n", name, response.ttl()));
 }
 
 base::Status revoke_lease(const std::string& text) {
@@ -41,10 +40,9 @@ base::Status revoke_lease(const std::string& text) {
     TRY(const std::int64_t id, lease_id(text));
     request.set_id(id);
     TRY(const auto response, call(request));
-    print_response(
+    return print_response(
         response, {{"id", lease_name(id)}, {"revision", response.header().revision()}},
         fmt::format("lease {} revoked\n", is_simple_write_out() ? lease_name(id) : text));
-    return {};
 }
 
 base::Result<pb::LeaseTimeToLiveResponse> time_to_live(const std::string& text, bool with_keys) {
@@ -69,8 +67,7 @@ base::Status show_lease(const std::string& id) {
         fmt::format("lease {}: {} of {} s remaining\n", id, lease.ttl(), lease.grantedttl());
     for (const auto& key : lease.keys())
         text += key_text(key);
-    print_response(lease, lease_json(id, lease), text);
-    return {};
+    return print_response(lease, lease_json(id, lease), text);
 }
 
 base::Status print_time_to_live(const std::string& id, bool with_keys) {
@@ -81,8 +78,8 @@ base::Status print_time_to_live(const std::string& id, bool with_keys) {
     if (lease.ttl() == -1 && lease.grantedttl() == 0) state = "already expired";
     json::object out = lease_json(id, lease);
     if (!with_keys) out.erase("keys");
-    print_response(lease, out, fmt::format("lease {:016x} {}\n", lease.id(), one_line(state)));
-    return {};
+    return print_response(lease, out,
+                          fmt::format("lease {:016x} {}\n", lease.id(), one_line(state)));
 }
 
 // Renews the lease whenever a third of its time is over.
@@ -103,8 +100,9 @@ base::Task<void> keep_lease_alive(base::Loop* loop, Target store, std::int64_t i
         }
         const std::string name = lease_name(id);
         const json::object out{{"id", name}, {"ttl", response->ttl()}};
-        print_response(*response, out,
-                       fmt::format("lease {} keepalived with TTL({})\n", name, response->ttl()));
+        (void)print_response(
+            *response, out,
+            fmt::format("lease {} keepalived with TTL({})\n", name, response->ttl()));
         if (once) co_return base::Status();
         const base::Millis third(response->ttl() * 1000 / 3);
         // A member that hangs leaves time for another one.
@@ -122,23 +120,22 @@ base::Status list_leases() {
         leases.emplace_back(lease_name(lease.id()));
         text += lease_name(lease.id()) + '\n';
     }
-    print_response(response, {{"leases", std::move(leases)}}, text);
-    return {};
+    return print_response(response, {{"leases", std::move(leases)}}, text);
 }
 
 }  // namespace
 
-void add_lease_commands(CLI::App& app, int* exit_code) {
+void add_lease_commands(CLI::App& app) {
     static std::int64_t ttl = 0;
     static std::string text;
     static bool with_keys = false, once = false;
     auto* group = app.add_subcommand("lease", "Manage datastore leases.")->require_subcommand(1);
     const auto add = [&](const char* name, const char* help, base::Status (*run)()) {
-        auto* command = etcdctl_command(*group, exit_code, name, help, run);
+        auto* command = etcdctl_command(*group, name, help, run);
         command->add_option("id", text, "Hexadecimal lease ID.")->required();
         return command;
     };
-    etcdctl_command(*group, exit_code, "grant", "Create a lease.", [] { return grant_lease(ttl); })
+    etcdctl_command(*group, "grant", "Create a lease.", [] { return grant_lease(ttl); })
         ->add_option("ttl", ttl, "Time to live, in seconds.")
         ->required();
     add("revoke", "Revoke a lease and delete its keys.", [] { return revoke_lease(text); });
@@ -152,7 +149,7 @@ void add_lease_commands(CLI::App& app, int* exit_code) {
         return base::run_blocking<void>(
             [&](base::Loop& loop) { return keep_lease_alive(&loop, store, id, once); });
     })->add_flag("--once", once, "Renew the lease once and exit.");
-    etcdctl_command(*group, exit_code, "list", "List all leases.", list_leases);
+    etcdctl_command(*group, "list", "List all leases.", list_leases);
 }
 
 }  // namespace tools

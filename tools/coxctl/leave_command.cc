@@ -9,7 +9,6 @@
 #include "hosts/node/cluster_lock.h"
 #include "hosts/node/host_api.h"
 #include "hosts/node/host_store.h"
-#include "hosts/operations/rollout.h"
 #include "hosts/worker/service.h"
 #include "hosts/worker/worker_host.h"
 #include "kvstore/admin/known_peers.h"
@@ -19,7 +18,6 @@ namespace tools {
 namespace {
 
 struct LeaveFlags {
-    std::string directory = kHostDirectory;
     bool dry_run = false;
     bool force = false;
     bool deletes_cluster = false;
@@ -31,7 +29,7 @@ base::Status leave_worker() {
     TRY_VOID(remove_worker(
         {.deletes_volumes = leave_flags.deletes_volumes, .force = leave_flags.force}));
     // A node may not delete itself.
-    const auto member = MasterHost::open(leave_flags.directory);
+    const auto member = MasterHost::open(host_directory());
     const bool is_deleted =
         member && !leave_flags.force && call_api(*member, "DELETE", "/api/v1/nodes/" + config.name);
     say("{} is no longer a worker{}", config.name,
@@ -77,11 +75,10 @@ bool is_only_voter(const MasterHost& host) {
 }
 
 base::Status leave() {
-    if (is_only_worker(leave_flags.directory))
-        return act_on_worker(leave_flags.directory, leave_flags.dry_run, "remove", leave_worker);
-    TRY(const MasterHost host, leave_flags.force
-                                   ? MasterHost::open_for_removal(leave_flags.directory)
-                                   : MasterHost::open(leave_flags.directory));
+    if (is_only_worker(host_directory()))
+        return act_on_worker(host_directory(), leave_flags.dry_run, "remove", leave_worker);
+    TRY(const MasterHost host, leave_flags.force ? MasterHost::open_for_removal(host_directory())
+                                                 : MasterHost::open(host_directory()));
     if (leave_flags.force && !leave_flags.deletes_cluster && is_only_voter(host)) {
         // Scripts rely on --force alone, as before a restore.
         if (is_interactive()) return check_cluster_may_be_deleted();
@@ -93,12 +90,12 @@ base::Status leave() {
         // The lock is a write, and a node can also leave while the quota is full.
         if (!leave_flags.dry_run) lock = ClusterLock::acquire(host, "coxctl leave");
         if (!lock && lock.error().code == base::Code::kAborted) return lock.error();
-        const auto members = print_checkup(leave_flags.directory, "before this node leaves");
+        const auto members = print_checkup(host_directory(), "before this node leaves");
         if (const std::string hazard = stop_hazard(members, host.name());
             !hazard.empty() && !has_quorum_without(members, host.name(), true))
             return base::Error(base::Code::kFailedPrecondition, hazard);
     }
-    TRY_VOID(act_on_worker(leave_flags.directory, leave_flags.dry_run, "remove", leave_worker));
+    TRY_VOID(act_on_worker(host_directory(), leave_flags.dry_run, "remove", leave_worker));
     if (leave_flags.dry_run) {
         fmt::print(
             "remove member {} from the datastore\n"
@@ -126,11 +123,10 @@ base::Status leave() {
 
 }  // namespace
 
-void add_leave_command(CLI::App& app, int* exit_code) {
+void add_leave_command(CLI::App& app) {
     auto* command = host_command(
-        app, exit_code, "leave",
-        "Remove this node from its cluster and delete its data, configuration and keys.", leave,
-        &leave_flags.directory);
+        app, "leave",
+        "Remove this node from its cluster and delete its data, configuration and keys.", leave);
     add_dry_run_flag(command, &leave_flags.dry_run);
     command->add_flag("--delete-cluster", leave_flags.deletes_cluster,
                       "Allow removing the only control-plane node, which deletes the cluster.");

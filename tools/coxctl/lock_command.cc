@@ -13,9 +13,9 @@
 #include "base/blocking.h"
 #include "hosts/local/owned.h"
 #include "kvstore/mvcc/schema.h"
+#include "tools/coxctl/commands.h"
 #include "tools/coxctl/responses.h"
 #include "tools/coxctl/store_client.h"
-#include "tools/coxctl/store_commands.h"
 #include "tools/coxctl/store_connection.h"
 
 namespace tools {
@@ -214,13 +214,13 @@ base::Result<int> use_lock(const LockFlags& flags, const pb::RangeResponse& held
         ::setenv("ETCD_LOCK_REV", std::to_string(held.header().revision()).c_str(), 1);
         return run_owned(flags.program, STDOUT_FILENO);
     }
-    print_response(held, kv_json(key), kv_text(key));
+    (void)print_response(held, kv_json(key), kv_text(key));
     while (g_is_interrupted == 0)
         std::this_thread::sleep_for(kLockPoll);
     return 0;
 }
 
-base::Status lock_and_run(const LockFlags& flags, int* exit_code) {
+base::Status lock_and_run(const LockFlags& flags) {
     TRY(const Target store, target());
     for (const int signal : {SIGINT, SIGTERM, SIGHUP})
         // nohup has ignored SIGHUP for the command too.
@@ -236,19 +236,20 @@ base::Status lock_and_run(const LockFlags& flags, int* exit_code) {
                                        : base::cancelled("interrupted while waiting for the lock");
     state.is_released = true;
     TRY_VOID(holder.get());
-    TRY(*exit_code, code);
+    TRY_VOID(code);
+    set_exit_code(*code);
     return {};
 }
 
 }  // namespace
 
-void add_lock_command(CLI::App& app, int* exit_code) {
+void add_lock_command(CLI::App& app) {
     static LockFlags flags;
     auto* command = etcdctl_command(
-        app, exit_code, "lock",
+        app, "lock",
         "Wait for a lock, and hold it while a command runs, or until interrupted. The exit code is "
         "the command's.",
-        [exit_code] { return lock_and_run(flags, exit_code); });
+        [] { return lock_and_run(flags); });
     command->add_option("name", flags.name, "Name of the lock.")->required();
     command->add_option("command", flags.program,
                         "Command to run, after -- if it has flags. It gets ETCD_LOCK_KEY and "

@@ -4,14 +4,13 @@
 
 #include <CLI/CLI.hpp>
 #include <boost/json.hpp>
-#include <charconv>
 #include <chrono>
 
 #include "hosts/node/host_store.h"
 #include "hosts/system/table.h"
 #include "kvstore/errors.h"
 #include "tools/coxctl/store_client.h"
-#include "tools/coxctl/store_commands.h"
+#include "tools/coxctl/commands.h"
 
 namespace tools {
 
@@ -23,6 +22,7 @@ namespace {
 template <class Response>
 base::Status print_members(const Response& response) {
     json::array members;
+    Table table({"ID", "NAME", "PEER", "CLIENT", "LEARNER"});
     for (const auto& m : response.members()) {
         json::array peers(m.peerurls().begin(), m.peerurls().end());
         json::array clients(m.clienturls().begin(), m.clienturls().end());
@@ -31,15 +31,11 @@ base::Status print_members(const Response& response) {
                                        {"peer_urls", std::move(peers)},
                                        {"client_urls", std::move(clients)},
                                        {"learner", m.islearner()}});
-    }
-    if (as_json()) return print_json(json::object{{"members", std::move(members)}}), base::Status();
-    Table table({"ID", "NAME", "PEER", "CLIENT", "LEARNER"});
-    for (const auto& m : response.members())
         table.add(fmt::format("{:x}", m.id()), one_line(m.name()),
                   m.peerurls_size() > 0 ? m.peerurls(0) : "",
                   m.clienturls_size() > 0 ? m.clienturls(0) : "", m.islearner() ? "yes" : "no");
-    table.print();
-    return {};
+    }
+    return print_result({{"members", std::move(members)}}, table.text());
 }
 
 base::Status member_list() {
@@ -53,11 +49,9 @@ base::Status member_list() {
 base::Result<std::uint64_t> find_member(const std::string& text) {
     TRY(const Membership list, call(pb::MemberListRequest()));
     if (const ClusterNode* member = list.find(text)) return member->id;
-    std::uint64_t id = 0;
-    const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), id, 16);
-    if (error != std::errc() || end != text.data() + text.size())
-        return base::invalid_argument("no such member: " + text);
-    return id;
+    // Members' IDs are written as those of leases are.
+    if (const auto id = lease_id(text)) return static_cast<std::uint64_t>(*id);
+    return base::invalid_argument("no such member: " + text);
 }
 
 base::Status member_add(const std::vector<std::string>& urls, bool learner) {
@@ -66,13 +60,9 @@ base::Status member_add(const std::vector<std::string>& urls, bool learner) {
         request.add_peerurls(url);
     request.set_islearner(learner);
     TRY(auto response, call(request));
-    if (as_json())
-        return print_json(json::object{{"id", fmt::format("{:x}", response.member().id())},
-                                       {"members", response.members_size()}}),
-               base::Status();
-    fmt::print("member {:x} added; start it with --join and this peer URL\n",
-               response.member().id());
-    return {};
+    const std::string id = fmt::format("{:x}", response.member().id());
+    return print_result({{"id", id}, {"members", response.members_size()}},
+                        "member " + id + " added; start it with --join and this peer URL\n");
 }
 
 template <class Request>
@@ -128,45 +118,39 @@ base::Status members_change(const std::vector<std::string>& promote,
 
 }  // namespace
 
-void add_member_commands(CLI::App& app, int* exit_code) {
+void add_member_commands(CLI::App& app) {
     static std::string text;
     static std::vector<std::string> urls;
     static bool learner = false;
     auto* member = app.add_subcommand("member", "Manage the members of the datastore.");
     member->require_subcommand(1);
-    store_command(*member, exit_code, "list", "List the members.", member_list);
-    auto* add =
-        store_command(*member, exit_code, "add", "Add a member. Start it afterwards with --join.",
-                      [] { return member_add(urls, learner); });
-    add->add_option("--peer-urls", urls, "Peer URLs of the new member.")
-        ->delimiter(',')
-        ->required();
+    store_command(*member, "list", "List the members.", member_list);
+    auto* add = store_command(*member, "add", "Add a member. Start it afterwards with --join.",
+                              [] { return member_add(urls, learner); });
+    add_list(add, "--peer-urls", urls, "Peer URLs of the new member.")->required();
     add->add_flag("--learner", learner,
                   "Add the member as a learner, which replicates data but does not vote until it "
                   "is promoted.");
-    auto* update = store_command(*member, exit_code, "update", "Change a member's peer URLs.",
-                                 [] { return member_update(text, urls); });
-    update->add_option("member", text, "Name or hexadecimal ID of the member.")->required();
-    update->add_option("--peer-urls", urls, "New peer URLs of the member.")
-        ->delimiter(',')
-        ->required();
-    store_command(*member, exit_code, "remove", "Remove a member.",
-                  [] { return change(pb::MemberRemoveRequest(), text); })
-        ->add_option("member", text, "Name or hexadecimal ID of the member.")
-        ->required();
-    store_command(*member, exit_code, "promote", "Promote a learner to a voting member.",
-                  [] { return member_promote(text); })
-        ->add_option("member", text, "Name or hexadecimal ID of the member.")
-        ->required();
+    const auto add_change = [member](const char* name, const char* help, base::Status (*run)()) {
+        auto* command = store_command(*member, name, help, run);
+        command->add_option("member", text, "Name or hexadecimal ID of the member.")->required();
+        return command;
+    };
+    auto* update = add_change("update", "Change a member's peer URLs.",
+                              [] { return member_update(text, urls); });
+    add_list(update, "--peer-urls", urls, "New peer URLs of the member.")->required();
+    add_change("remove", "Remove a member.",
+               [] { return change(pb::MemberRemoveRequest(), text); });
+    add_change("promote", "Promote a learner to a voting member.",
+               [] { return member_promote(text); });
     static std::vector<std::string> promote;
     static std::vector<std::string> leave;
     static int wait_seconds = 0;
-    auto* joint = store_command(*member, exit_code, "change",
-                                "Promote and remove several members in one atomic change.",
-                                [] { return members_change(promote, leave, wait_seconds); });
-    joint->add_option("--promote", promote, "Names or IDs of the learners to promote.")
-        ->delimiter(',');
-    joint->add_option("--remove", leave, "Names or IDs of the members to remove.")->delimiter(',');
+    auto* joint =
+        store_command(*member, "change", "Promote and remove several members in one atomic change.",
+                      [] { return members_change(promote, leave, wait_seconds); });
+    add_list(joint, "--promote", promote, "Names or IDs of the learners to promote.");
+    add_list(joint, "--remove", leave, "Names or IDs of the members to remove.");
     joint
         ->add_option("--wait", wait_seconds,
                      "Maximum time to wait for the learners to catch up, in seconds.")

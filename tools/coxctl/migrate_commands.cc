@@ -8,12 +8,11 @@
 
 namespace tools {
 
-void add_migrate_commands(CLI::App& app, int* exit_code) {
+void add_migrate_commands(CLI::App& app) {
     static MigrateOptions options;
-    const auto add = [exit_code](CLI::App& parent, const char* name, const char* help,
-                                 std::function<base::Status()> run) {
-        auto* sub =
-            host_command(parent, exit_code, name, help, std::move(run), &options.host.directory);
+    const auto add = [](CLI::App& parent, const char* name, const char* help,
+                        std::function<base::Status()> run) {
+        auto* sub = host_command(parent, name, help, std::move(run), &options.host.directory);
         sub->add_option("--kubernetes-dir", options.kubernetes_dir, "Directory of kubeadm's files.")
             ->envname("COXSWAIN_KUBERNETES_DIR")
             ->capture_default_str();

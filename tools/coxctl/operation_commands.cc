@@ -2,7 +2,6 @@
 
 #include <CLI/CLI.hpp>
 
-#include "base/duration.h"
 #include "hosts/balancer/vip.h"
 #include "hosts/objects/addons.h"
 #include "hosts/operations/kubernetes_upgrade.h"
@@ -12,7 +11,6 @@
 #include "hosts/operations/secrets.h"
 #include "hosts/operations/upgrade.h"
 #include "hosts/worker/service.h"
-#include "hosts/worker/worker_host.h"
 #include "tools/coxctl/host_commands.h"
 #include "tools/coxctl/store_client.h"
 
@@ -20,35 +18,24 @@ namespace tools {
 namespace {
 
 struct OperationFlags {
-    std::string directory = kHostDirectory;
     std::string vip_files;
     RolloutOptions rollout;
     UpgradeOptions upgrade;
     AddonOptions addons;
 };
 
-std::function<base::Status()> on_host(const OperationFlags& given,
-                                      const std::function<base::Status(const MasterHost&)>& run) {
-    return [&given, run]() -> base::Status {
-        TRY(const MasterHost host, MasterHost::open(given.directory));
-        return run(host);
-    };
-}
-
-void add_upgrade_command(CLI::App& app, int* exit_code, OperationFlags& given) {
+void add_upgrade_command(CLI::App& app, OperationFlags& given) {
     UpgradeOptions& options = given.upgrade;
-    auto* sub = host_command(
-        app, exit_code, "upgrade",
+    auto* sub = node_command(
+        app, "upgrade",
         "Take all control-plane nodes to another Coxswain release, or to the next Kubernetes "
         "version, one at a time, with coxctl doctor between them.",
-        on_host(given,
-                [&](const auto& host) -> base::Status {
-                    if (!options.kubernetes.empty()) return upgrade_kubernetes(host, options);
-                    if (options.install.empty())
-                        return base::invalid_argument("pass --to and --install, or --kubernetes");
-                    return upgrade_cluster(host, options);
-                }),
-        &given.directory);
+        [&](const auto& host) -> base::Status {
+            if (!options.kubernetes.empty()) return upgrade_kubernetes(host, options);
+            if (options.install.empty())
+                return base::invalid_argument("pass --to and --install, or --kubernetes");
+            return upgrade_cluster(host, options);
+        });
     auto* to = sub->add_option("--to", options.version,
                                "Coxswain version that the nodes must run afterwards.");
     sub->add_option("--install", options.install,
@@ -70,15 +57,13 @@ void add_upgrade_command(CLI::App& app, int* exit_code, OperationFlags& given) {
     add_timeout_option(sub, &options.timeout, "Time for each node to become healthy.");
 }
 
-void add_addon_commands(CLI::App& app, int* exit_code, OperationFlags& given) {
+void add_addon_commands(CLI::App& app, OperationFlags& given) {
     AddonOptions& options = given.addons;
     auto* addons = app.add_subcommand("addons", "Install and upgrade kube-proxy and CoreDNS.");
     addons->require_subcommand(1);
     const auto add = [&](const char* name, const char* help, auto* run) {
-        auto* sub = host_command(
-            *addons, exit_code, name, help,
-            on_host(given, [&options, run](const auto& host) { return run(host, options); }),
-            &given.directory);
+        auto* sub = node_command(*addons, name, help,
+                                 [&options, run](const auto& host) { return run(host, options); });
         sub->add_option("names", options.names, "Add-ons: kube-proxy or coredns. Default: both.");
         sub->add_option("--image", options.image, "Image of the one named add-on, with its tag.");
         add_dry_run_flag(sub, &options.dry_run);
@@ -103,7 +88,7 @@ base::Status end_change(const MasterHost& host, const StoredSpec& stored,
         return base::invalid_argument(command + " cannot be undone; run coxctl rollout resume");
     if (command == kRevokeCasCommand) return revoke_old_cas(host, options);
     if (command == kSecretsCommand && !record.empty())
-        return run_secrets_command(host.files().directory(), record[0], options);
+        return run_secrets_command(host, record[0], options);
     if (command == kRevokeKeysCommand && !record.empty())
         return resume_revoke_keys(host, record, options);
     return base::unimplemented("this release cannot resume " + command);
@@ -125,23 +110,23 @@ base::Status end_operation(const MasterHost& host, const RolloutOptions& options
                              std::string(" is still unfinished; run this command again"));
 }
 
-void add_config_commands(CLI::App& app, int* exit_code, OperationFlags& given) {
+void add_config_commands(CLI::App& app, OperationFlags& given) {
     auto* config = app.add_subcommand(
         "config", "Manage the settings and files that all control-plane nodes share.");
     config->require_subcommand(1);
-    const auto add = [&](const char* name, const char* help, auto run) {
-        return host_command(*config, exit_code, name, help, on_host(given, run), &given.directory);
-    };
-    add("get", "Print the cluster specification, including any secrets in its files.",
-        [](const MasterHost& host) { return print_spec(host, as_json()); });
-    auto* diff = add("diff", "Show what a specification would change, and each node's overrides.",
-                     [&given](const MasterHost& host) {
-                         return print_spec_diff(host, given.rollout, as_json());
-                     });
-    auto* apply = add("apply",
-                      "Check a specification on all nodes and restart them one at a time. Roll "
-                      "back if one does not become healthy.",
-                      [&given](const MasterHost& host) { return roll_out(host, given.rollout); });
+    node_command(*config, "get",
+                 "Print the cluster specification, including any secrets in its files.",
+                 [](const MasterHost& host) { return print_spec(host, as_json()); });
+    auto* diff = node_command(*config, "diff",
+                              "Show what a specification would change, and each node's overrides.",
+                              [&given](const MasterHost& host) {
+                                  return print_spec_diff(host, given.rollout, as_json());
+                              });
+    auto* apply =
+        node_command(*config, "apply",
+                     "Check a specification on all nodes and restart them one at a time. Roll "
+                     "back if one does not become healthy.",
+                     [&given](const MasterHost& host) { return roll_out(host, given.rollout); });
     for (auto* sub : {diff, apply}) {
         sub->add_option("file", given.rollout.file,
                         "Path of the whole new specification. Default: the current one.")
@@ -160,7 +145,7 @@ void add_config_commands(CLI::App& app, int* exit_code, OperationFlags& given) {
             given.rollout.resumes = resumes;
             return end_operation(host, given.rollout);
         };
-        return host_command(*rollout, exit_code, name, help, on_host(given, run), &given.directory);
+        return node_command(*rollout, name, help, run);
     };
     for (auto* sub :
          {apply, add_ending("resume", "Complete the interrupted operation.", true),
@@ -179,29 +164,28 @@ void add_config_commands(CLI::App& app, int* exit_code, OperationFlags& given) {
 }  // namespace
 
 CLI::Option* add_timeout_option(CLI::App* command, base::Millis* value, const char* help) {
-    const auto read = [value](const std::string& text) {
-        const auto parsed = base::parse_duration("--timeout", text);
-        if (!parsed) throw CLI::ValidationError(parsed.error().message);
-        if (*parsed < std::chrono::seconds(1))
+    const auto set = [value](base::Millis time) {
+        if (time < std::chrono::seconds(1))
             throw CLI::ValidationError("--timeout must be at least 1s");
-        *value = *parsed;
+        *value = time;
     };
-    return command->add_option_function<std::string>("--timeout", read, help)
+    return add_duration(command, "--timeout", help, set)
+        ->type_name("TEXT")
         ->default_str(fmt::format("{}s", value->count() / 1000));
 }
 
-void add_operation_commands(CLI::App& app, int* exit_code) {
+void add_operation_commands(CLI::App& app) {
     static OperationFlags given;
-    add_config_commands(app, exit_code, given);
-    add_upgrade_command(app, exit_code, given);
-    add_addon_commands(app, exit_code, given);
-    file_command(app, exit_code, "worker",
+    add_config_commands(app, given);
+    add_upgrade_command(app, given);
+    add_addon_commands(app, given);
+    file_command(app, "worker",
                  "Run this worker's node programs. coxctl start runs this as a service.",
                  [] { return note_ignored_cluster(), serve_worker(); });
     host_command(
-        app, exit_code, "vip",
+        app, "vip",
         "Run HAProxy and keepalived for the cluster's VIP. coxctl start runs this as a service.",
-        [] { return serve_vip(given.directory, given.vip_files); }, &given.directory)
+        [] { return serve_vip(host_directory(), given.vip_files); })
         ->add_option("--files", given.vip_files,
                      "Directory for their files. Default: vip in the node's state directory.");
 }

@@ -11,6 +11,7 @@
 #include "api/codec/yaml.h"
 #include "base/bytes.h"
 #include "base/check.h"
+#include "base/file.h"
 
 namespace tools {
 
@@ -73,12 +74,7 @@ ssize_t write_escaped(void* /*cookie*/, const char* data, std::size_t size) {
     const std::string safe = Descriptor == STDERR_FILENO && text.starts_with('\r')
                                  ? progress_line(text)
                                  : with_escapes(text, "\n\t");
-    for (std::string_view rest = safe; !rest.empty();) {
-        const ssize_t written = ::write(Descriptor, rest.data(), rest.size());
-        if (written < 0 && errno != EINTR) return 0;
-        rest.remove_prefix(std::size_t(std::max<ssize_t>(0, written)));
-    }
-    return ssize_t(size);
+    return base::write_all(Descriptor, safe, "the terminal") ? ssize_t(size) : 0;
 }
 
 template <int Descriptor>
@@ -149,6 +145,16 @@ std::string one_line(std::string_view name) {
     return g_is_terminal ? with_escapes(name, "") : std::string(name);
 }
 
+std::string printable_ascii(std::string_view text) {
+    std::string out;
+    for (const char c : text)
+        if (c >= ' ' && c <= '~')
+            out += c;
+        else
+            out += fmt::format("\\x{:02x}", static_cast<unsigned char>(c));
+    return out;
+}
+
 bool is_utf8(std::string_view text) {
     for (std::size_t size = 0; (size = api::codec::utf8_length(text)) > 0;)
         text.remove_prefix(size);
@@ -197,11 +203,7 @@ void print_json(const json::value& value) {
 void print_yaml(const json::value& value, std::string_view comment) {
     std::string text = g_has_document ? "---\n" : "";
     // YAML has further line breaks, and characters that it forbids, outside of ASCII.
-    if (!comment.empty()) text += "# ";
-    for (const char c : comment)
-        text += c >= ' ' && c <= '~' ? std::string(1, c)
-                                     : fmt::format("\\x{:02x}", static_cast<unsigned char>(c));
-    if (!comment.empty()) text += '\n';
+    if (!comment.empty()) text += "# " + printable_ascii(comment) + "\n";
     print_document(text + api::to_yaml(with_encoded_bytes(value)));
 }
 

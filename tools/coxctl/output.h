@@ -21,6 +21,9 @@ bool prints_to_terminal();
 // too. In a pipe, it is unchanged.
 std::string one_line(std::string_view name);
 
+// Replaces each byte that is not printable ASCII by \xNN, so that a byte is one column wide. Pure.
+std::string printable_ascii(std::string_view text);
+
 bool is_utf8(std::string_view text);
 
 // As Go's %q, which etcdctl uses.

@@ -2,7 +2,6 @@
 
 #include <CLI/CLI.hpp>
 #include <boost/json.hpp>
-#include <set>
 #include <filesystem>
 #include <set>
 
@@ -42,9 +41,7 @@ base::Status print_local_snapshots(const std::string& directory) {
         list.push_back({{"file", file.string()}, {"bytes", bytes}});
         table.add(bytes, file.string());
     }
-    if (!as_json()) table.print();
-    if (as_json()) print_json(boost::json::object{{"snapshots", std::move(list)}});
-    return {};
+    return print_result({{"snapshots", std::move(list)}}, table.text());
 }
 
 base::Status print_snapshots() {
@@ -77,24 +74,15 @@ base::Status print_snapshots() {
     return {};
 }
 
-void add_s3_options(CLI::App* sub) {
-    for (const S3Flag& s3 : kS3Flags)
-        sub->add_option(std::string("--") + s3.name, s3_flags.*s3.value, s3.help);
-}
-
-CLI::App* command(CLI::App& app, int* exit_code, const char* name, const char* help,
+CLI::App* command(CLI::App& app, const char* name, const char* help,
                   base::Status (*run)(const RecoveryOptions&)) {
     const auto run_and_check = [run] {
         auto done = run(flags);
         if (done && !flags.dry_run) print_checkup(flags.host.directory, "now");
         return done;
     };
-    auto* sub = host_command(app, exit_code, name, help, run_and_check, &flags.host.directory);
-    sub->add_option("--masters", flags.masters,
-                    "Planned number of control-plane nodes, including this one. The printed join "
-                    "token admits the others.")
-        ->check(CLI::Range(1, 99))
-        ->capture_default_str();
+    auto* sub = host_command(app, name, help, run_and_check, &flags.host.directory);
+    add_masters_option(sub, &flags.masters);
     return sub;
 }
 
@@ -105,19 +93,19 @@ void add_force(CLI::App* sub) {
 
 }  // namespace
 
-void add_promote_command(CLI::App& standby, int* exit_code) {
-    add_force(command(standby, exit_code, "promote",
+void add_promote_command(CLI::App& standby) {
+    add_force(command(standby, "promote",
                       "Turn this standby into the first control-plane node of a new cluster, after "
                       "the old cluster is permanently lost.",
                       promote));
 }
 
-void add_recovery_commands(CLI::App& app, int* exit_code) {
-    add_force(command(app, exit_code, "recover",
+void add_recovery_commands(CLI::App& app) {
+    add_force(command(app, "recover",
                       "Rebuild the cluster from this node's data after quorum is permanently lost.",
                       recover));
     auto* again = command(
-        app, exit_code, "restore",
+        app, "restore",
         "Restore a snapshot: of a lost cluster, with this host as its first control-plane node, or "
         "with --in-place into the running cluster.",
         restore_command);
@@ -128,7 +116,7 @@ void add_recovery_commands(CLI::App& app, int* exit_code) {
     again->add_flag("--dry-run", flags.dry_run,
                     "Check the snapshot and print the planned steps without changing anything.");
     add_host_options(again, &flags.host);
-    add_s3_options(again);
+    add_s3_options(again, &s3_flags);
     again
         ->add_flag("--in-place", is_in_place,
                    "Replace the data on all nodes of this running cluster, after saving it.")
@@ -136,14 +124,14 @@ void add_recovery_commands(CLI::App& app, int* exit_code) {
                    "--peer-port");
 }
 
-void add_snapshot_list_command(CLI::App& snapshot, int* exit_code) {
-    auto* list = host_command(snapshot, exit_code, "list",
+void add_snapshot_list_command(CLI::App& snapshot) {
+    auto* list = host_command(snapshot, "list",
                               "List the snapshots in S3, by revision. On a control-plane node, "
                               "the defaults come from config.yaml. Without a bucket, list its "
                               "local snapshots.",
                               print_snapshots, &flags.host.directory);
     list->add_option("url", s3_flags.url, "Bucket and prefix, as s3://BUCKET/PREFIX.");
-    add_s3_options(list);
+    add_s3_options(list, &s3_flags);
 }
 
 }  // namespace tools

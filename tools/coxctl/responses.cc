@@ -33,13 +33,14 @@ bool print_for_write_out(const google::protobuf::Message& response) {
     return true;
 }
 
-void print_response(const google::protobuf::Message& response, const boost::json::object& json,
-                    const std::string& text) {
+base::Status print_response(const google::protobuf::Message& response,
+                            const boost::json::object& json, const std::string& text) {
     if (as_json())
         print_json(json);
     else if (!print_for_write_out(response))
         fmt::print("{}", text);
     (void)std::fflush(stdout);
+    return {};
 }
 
 boost::json::object kv_json(const mvccpb::KeyValue& kv) {
@@ -49,6 +50,13 @@ boost::json::object kv_json(const mvccpb::KeyValue& kv) {
             {"mod_revision", kv.mod_revision()},
             {"version", kv.version()},
             {"lease", kv.lease()}};
+}
+
+boost::json::array kvs_json(const google::protobuf::RepeatedPtrField<mvccpb::KeyValue>& kvs) {
+    boost::json::array out;
+    for (const auto& kv : kvs)
+        out.push_back(kv_json(kv));
+    return out;
 }
 
 std::string key_text(const std::string& key) {

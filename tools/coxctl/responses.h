@@ -5,6 +5,7 @@
 #include <boost/json/object.hpp>
 #include <string>
 
+#include "base/result.h"
 #include "kvstore/proto/kv.pb.h"
 
 namespace tools {
@@ -12,11 +13,12 @@ namespace tools {
 // Prints the response and returns true if -w is json, fields or protobuf.
 bool print_for_write_out(const google::protobuf::Message& response);
 
-// Prints whichever of the three the flags select.
-void print_response(const google::protobuf::Message& response, const boost::json::object& json,
-                    const std::string& text);
+// Prints whichever of the three the flags select. It succeeds, so a command can return it.
+base::Status print_response(const google::protobuf::Message& response,
+                            const boost::json::object& json, const std::string& text);
 
 boost::json::object kv_json(const mvccpb::KeyValue& kv);
+boost::json::array kvs_json(const google::protobuf::RepeatedPtrField<mvccpb::KeyValue>& kvs);
 
 // Each is one entry of the text format, with its line feed, and obeys --hex. On a terminal, a
 // Kubernetes object is YAML, and an encrypted one is described.

@@ -1,7 +1,5 @@
 // `coxctl separate init` and `coxctl separate issue`.
 
-#include "tools/coxctl/separate_commands.h"
-
 #include <CLI/CLI.hpp>
 
 #include "hosts/operations/separate_hosts.h"
@@ -11,9 +9,9 @@ namespace tools {
 namespace {
 
 // host_command() adds --output, but these commands print only a command line.
-CLI::App* separate_command(CLI::App& parent, int* exit_code, const char* name, const char* help,
+CLI::App* separate_command(CLI::App& parent, const char* name, const char* help,
                            std::function<base::Status()> run, std::string* directory) {
-    CLI::App* command = host_command(parent, exit_code, name, help, std::move(run), directory);
+    CLI::App* command = host_command(parent, name, help, std::move(run), directory);
     command->remove_option(command->get_option("--output"));
     return command;
 }
@@ -25,21 +23,19 @@ void add_process_settings_flag(CLI::App* command, std::vector<std::string>* sett
         ->allow_extra_args(false);
 }
 
-void add_separate_init(CLI::App& parent, int* exit_code) {
+void add_separate_init(CLI::App& parent) {
     static SeparateClusterOptions options{.directory = kHostDirectory};
     CLI::App* init = separate_command(
-        parent, exit_code, "init",
+        parent, "init",
         "Create the CAs and keys of a new cluster, and configure this host's datastore member.",
         [] { return init_separate_cluster(options); }, &options.directory);
-    init->add_option("--store", options.stores,
-                     "Name and address of every datastore member, as NAME=HOST,NAME=HOST.")
-        ->delimiter(',')
+    add_list(init, "--store", options.stores,
+             "Name and address of every datastore member, as NAME=HOST,NAME=HOST.")
         ->allow_extra_args(false)
         ->required();
-    init->add_option("--api-address", options.api_names,
-                     "Host or host:port at which clients reach the API: a load balancer, or the "
-                     "only API server. Further ones are added to the serving certificates.")
-        ->delimiter(',')
+    add_list(init, "--api-address", options.api_names,
+             "Host or host:port at which clients reach the API: a load balancer, or the "
+             "only API server. Further ones are added to the serving certificates.")
         ->allow_extra_args(false)
         ->required();
     init->add_option("--name", options.name,
@@ -47,18 +43,17 @@ void add_separate_init(CLI::App& parent, int* exit_code) {
     add_process_settings_flag(init, &options.settings);
 }
 
-void add_separate_issue(CLI::App& parent, int* exit_code) {
-    static std::string directory = kHostDirectory;
+void add_separate_issue(CLI::App& parent) {
     static ProcessRequest request;
     const auto run = []() -> base::Status {
-        TRY(const MasterHost host, MasterHost::open(directory));
+        TRY(const MasterHost host, MasterHost::open(host_directory()));
         return issue_process(host, request);
     };
     CLI::App* issue = separate_command(
-        parent, exit_code, "issue",
+        parent, "issue",
         "Write a directory with the credentials and the configuration of one process. Run it on a "
         "datastore member or a control-plane node.",
-        run, &directory);
+        run, &host_directory());
     issue->add_option("role", request.role, "The command of coxswain that the process runs.")
         ->check(CLI::IsMember({"store", "apiserver", "controllers", "scheduler"}))
         ->required();
@@ -79,12 +74,12 @@ void add_separate_issue(CLI::App& parent, int* exit_code) {
 
 }  // namespace
 
-void add_separate_commands(CLI::App& app, int* exit_code) {
+void add_separate_commands(CLI::App& app) {
     CLI::App* separate = app.add_subcommand(
         "separate", "Set up the control plane's components as separate processes on hosts.");
     separate->require_subcommand(1);
-    add_separate_init(*separate, exit_code);
-    add_separate_issue(*separate, exit_code);
+    add_separate_init(*separate);
+    add_separate_issue(*separate);
 }
 
 }  // namespace tools

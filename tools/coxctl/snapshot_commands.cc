@@ -11,30 +11,12 @@
 #include "kvstore/admin/snapshots.h"
 #include "kvstore/backup/snapshot_file.h"
 #include "tools/coxctl/store_client.h"
-#include "tools/coxctl/store_commands.h"
+#include "tools/coxctl/commands.h"
+#include "tools/coxctl/host_commands.h"
 
 namespace tools {
 
-namespace json = boost::json;
-
 namespace {
-
-void print(const kvstore::SnapshotSummary& s) {
-    if (as_json())
-        return print_json(json::object{{"hash", s.hash},
-                                       {"sha256", s.sha256},
-                                       {"revision", s.revision},
-                                       {"compactRevision", s.compacted},
-                                       {"totalKey", s.keys},
-                                       {"totalVersion", s.versions},
-                                       {"leases", s.leases},
-                                       {"users", s.users},
-                                       {"totalSize", s.bytes}});
-    Table table({"HASH", "REVISION", "COMPACTED", "KEYS", "VERSIONS", "LEASES", "USERS", "BYTES"});
-    table.add(fmt::format("{:x}", s.hash), s.revision, s.compacted, s.keys, s.versions, s.leases,
-              s.users, s.bytes);
-    table.print();
-}
 
 base::Status save(std::string path, S3Options s3) {
     TRY(const Target store, target());
@@ -44,9 +26,7 @@ base::Status save(std::string path, S3Options s3) {
     } else {
         TRY_VOID(save_snapshot(store, path));
     }
-    if (as_json()) return print_json(json::object{{"file", path}}), base::Status();
-    fmt::print("saved {}\n", path);
-    return {};
+    return print_result({{"file", path}}, "saved " + path + "\n");
 }
 
 base::Status status(const std::string& path) {
@@ -54,50 +34,56 @@ base::Status status(const std::string& path) {
     if (!file->has_checksum())
         fmt::print(stderr, "{} has no SHA-256 checksum, so its integrity cannot be verified\n",
                    path);
-    TRY(const auto summary, file->summary());
-    print(summary);
-    return {};
+    TRY(const auto s, file->summary());
+    Table table({"HASH", "REVISION", "COMPACTED", "KEYS", "VERSIONS", "LEASES", "USERS", "BYTES"});
+    table.add(fmt::format("{:x}", s.hash), s.revision, s.compacted, s.keys, s.versions, s.leases,
+              s.users, s.bytes);
+    return print_result({{"hash", s.hash},
+                         {"sha256", s.sha256},
+                         {"revision", s.revision},
+                         {"compactRevision", s.compacted},
+                         {"totalKey", s.keys},
+                         {"totalVersion", s.versions},
+                         {"leases", s.leases},
+                         {"users", s.users},
+                         {"totalSize", s.bytes}},
+                        table.text());
 }
 
 base::Status restore(const RestoreRequest& flags) {
     TRY(const kvstore::Restored restored, restore_member(flags));
-    if (as_json())
-        return print_json(
-                   json::object{{"cluster", fmt::format("{:x}", restored.cluster_id)},
-                                {"member", fmt::format("{:x}", member_id(flags.token, flags.name))},
-                                {"revision", restored.revision},
-                                {"keys", restored.snapshot.keys}}),
-               base::Status();
-    fmt::print("restored {} keys at revision {} into {}: member {} of cluster {:x}\n",
-               restored.snapshot.keys, restored.revision, flags.data_dir, flags.name,
-               restored.cluster_id);
-    return {};
+    return print_result(
+        {{"cluster", fmt::format("{:x}", restored.cluster_id)},
+         {"member", fmt::format("{:x}", member_id(flags.token, flags.name))},
+         {"revision", restored.revision},
+         {"keys", restored.snapshot.keys}},
+        fmt::format("restored {} keys at revision {} into {}: member {} of cluster {:x}\n",
+                    restored.snapshot.keys, restored.revision, flags.data_dir, flags.name,
+                    restored.cluster_id));
 }
 
 }  // namespace
 
-void add_snapshot_commands(CLI::App& app, int* exit_code) {
+void add_snapshot_commands(CLI::App& app) {
     static std::string path;
     static RestoreRequest flags;
     auto* snapshot =
         app.add_subcommand("snapshot", "Save, inspect and restore datastore snapshots (backups).");
     snapshot->require_subcommand(1);
     static S3Options s3;
-    auto* saving = store_command(*snapshot, exit_code, "save",
-                                 "Save a snapshot of the datastore to a file or to S3, and verify it.",
-                                 [] { return save(path, s3); });
+    auto* saving = store_command(
+        *snapshot, "save", "Save a snapshot of the datastore to a file or to S3, and verify it.",
+        [] { return save(path, s3); });
     saving->add_option("file", path, "Path of the snapshot to write, or s3://BUCKET/PREFIX.")
         ->required();
-    for (const S3Flag& flag : kS3Flags)
-        saving->add_option(std::string("--") + flag.name, s3.*flag.value, flag.help);
-    file_command(*snapshot, exit_code, "status",
-                 "Verify a snapshot and print a summary of its contents.",
+    add_s3_options(saving, &s3);
+    file_command(*snapshot, "status", "Verify a snapshot and print a summary of its contents.",
                  [] { return status(path); })
         ->add_option("file", path,
                      "Path of a Coxswain or etcd snapshot, saved by coxctl or etcdctl.")
         ->required();
     auto* command =
-        file_command(*snapshot, exit_code, "restore",
+        file_command(*snapshot, "restore",
                      "Create the data directory of one member of a new cluster from a snapshot. "
                      "Run it once per member, with the same --initial-cluster and token.",
                      [] { return restore(flags); });
@@ -110,15 +96,11 @@ void add_snapshot_commands(CLI::App& app, int* exit_code) {
                      "Data directory to create. It must be empty or not exist.")
         ->required();
     command->add_option("--name", flags.name, "Name of this member.")->capture_default_str();
-    command
-        ->add_option(
-            "--initial-cluster", flags.initial_cluster,
-            "Name and peer URL of every member of the new cluster, each as name=https://host:port.")
-        ->delimiter(',');
-    command
-        ->add_option("--initial-advertise-peer-urls", flags.advertise_peer,
-                     "Peer URL of this member. It must match --initial-cluster.")
-        ->delimiter(',');
+    add_list(
+        command, "--initial-cluster", flags.initial_cluster,
+        "Name and peer URL of every member of the new cluster, each as name=https://host:port.");
+    add_list(command, "--initial-advertise-peer-urls", flags.advertise_peer,
+             "Peer URL of this member. It must match --initial-cluster.");
     command
         ->add_option(
             "--initial-cluster-token", flags.token,

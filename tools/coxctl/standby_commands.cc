@@ -33,8 +33,7 @@ base::Status follow() {
     return {};
 }
 
-base::Status status() {
-    TRY(const MasterHost host, MasterHost::open(flags.host.directory));
+base::Status status(const MasterHost& host) {
     if (!host.is_standby())
         return base::Error(base::Code::kFailedPrecondition, "this host is not a standby");
     TRY(const Lag lag, measure_lag(host, kPatience));
@@ -65,19 +64,18 @@ base::Status status() {
 
 }  // namespace
 
-void add_standby_commands(CLI::App& app, int* exit_code) {
+void add_standby_commands(CLI::App& app) {
     std::string* directory = &flags.host.directory;
     auto* standby =
-        host_command(app, exit_code, "standby",
+        host_command(app, "standby",
                      "Add this host to a cluster as a standby, which replicates the datastore as a "
                      "non-voting learner. coxctl token create --standby prints the full command.",
                      follow, directory);
     add_join_options(standby, &flags);
     add_host_options(standby, &flags.host);
     add_dry_run_flag(standby, &flags.dry_run);
-    host_command(*standby, exit_code, "status", "Show this standby's replication lag.", status,
-                 directory);
-    add_promote_command(*standby, exit_code);
+    node_command(*standby, "status", "Show this standby's replication lag.", status, directory);
+    add_promote_command(*standby);
 }
 
 }  // namespace tools

@@ -36,6 +36,7 @@ struct Common {
     std::int64_t timeout_ms = 5000;
     EtcdctlFlags etcdctl;
     bool targets_host = false;  // a result of find_target()
+    int exit_code = 0;
 } common;
 
 void add_output(CLI::App* app, const std::vector<std::string>& formats) {
@@ -72,16 +73,6 @@ void add_common(CLI::App* app) {
     add_output(app, {"table", "json", "yaml"});
     app->add_option("--timeout-ms", common.timeout_ms, "Timeout of each request, in milliseconds.")
         ->capture_default_str();
-}
-
-CLI::Option* add_duration(CLI::App* app, const char* name, const char* help,
-                          const std::function<void(base::Millis)>& set) {
-    const auto read = [name, set](const std::string& text) {
-        const auto parsed = base::parse_duration(name, text);
-        if (!parsed) throw CLI::ValidationError(parsed.error().message);
-        set(*parsed);
-    };
-    return app->add_option_function<std::string>(name, read, help)->type_name("DURATION");
 }
 
 void add_etcdctl_options(CLI::App* app) {
@@ -220,25 +211,6 @@ base::Result<Target> connect_to_target() {
     return out;
 }
 
-CLI::App* command(CLI::App& parent, int* exit_code, const char* name, const char* help,
-                  std::function<base::Status()> run) {
-    auto* sub = parent.add_subcommand(name, help);
-    sub->callback([sub, exit_code, run = std::move(run)] {
-        if (!sub->get_subcommands().empty()) return;  // one of its own commands was meant
-        common.running = sub;
-        std::optional<StructuredOutput> structured;
-        if (as_json()) structured.emplace(as_yaml());
-        const auto done = run();
-        if (done && structured) structured->set_succeeded();
-        structured.reset();
-        if (done) return;
-        *exit_code = 1;
-        std::fflush(stdout);
-        fmt::print(stderr, "coxctl: {}\n", done.error().message);
-    });
-    return sub;
-}
-
 }  // namespace
 
 bool has_named_target() {
@@ -287,6 +259,28 @@ bool has_flag(const std::string& name) {
                                [&](const CLI::Option* option) { return option->check_name(name); });
 }
 
+CLI::Option* add_number(CLI::App* command, const char* name, int& value, const char* help,
+                        int least, int most) {
+    return command->add_option(name, value, help)
+        ->check(CLI::Range(least, most))
+        ->capture_default_str();
+}
+
+CLI::Option* add_list(CLI::App* command, const char* name, std::vector<std::string>& values,
+                      const char* help) {
+    return command->add_option(name, values, help)->delimiter(',');
+}
+
+CLI::Option* add_duration(CLI::App* app, const char* name, const char* help,
+                          const std::function<void(base::Millis)>& set) {
+    const auto read = [name, set](const std::string& text) {
+        const auto parsed = base::parse_duration(name, text);
+        if (!parsed) throw CLI::ValidationError(parsed.error().message);
+        set(*parsed);
+    };
+    return app->add_option_function<std::string>(name, read, help)->type_name("DURATION");
+}
+
 CLI::Option* add_cluster_option(CLI::App* command) {
     // An unset shell variable must not select this host.
     const auto is_given = [command](const std::string& path) {
@@ -325,7 +319,7 @@ base::Result<std::string> local_kubeconfig() {
     return cluster.kubeconfig_path();
 }
 
-const std::string& host_directory() {
+std::string& host_directory() {
     return common.host;
 }
 
@@ -339,6 +333,22 @@ bool as_yaml() {
 
 base::Millis call_timeout() {
     return base::Millis(common.timeout_ms);
+}
+
+base::Status print_result(const boost::json::object& json, const std::string& text) {
+    if (as_json())
+        print_json(json);
+    else
+        fmt::print("{}", text);
+    return {};
+}
+
+int exit_code() {
+    return common.exit_code;
+}
+
+void set_exit_code(int code) {
+    common.exit_code = code;
 }
 
 const EtcdctlFlags& etcdctl_flags() {
@@ -363,23 +373,42 @@ base::Result<std::string> read_password(const std::string& prompt, const std::st
     return std::string(typed);
 }
 
-CLI::App* store_command(CLI::App& parent, int* exit_code, const char* name, const char* help,
+CLI::App* plain_command(CLI::App& parent, const char* name, const char* help,
                         std::function<base::Status()> run) {
-    auto* sub = command(parent, exit_code, name, help, std::move(run));
+    auto* sub = parent.add_subcommand(name, help);
+    sub->callback([sub, run = std::move(run)] {
+        if (!sub->get_subcommands().empty()) return;  // one of its own commands was meant
+        common.running = sub;
+        std::optional<StructuredOutput> structured;
+        if (as_json()) structured.emplace(as_yaml());
+        const auto done = run();
+        if (done && structured) structured->set_succeeded();
+        structured.reset();
+        if (done) return;
+        set_exit_code(1);
+        std::fflush(stdout);
+        fmt::print(stderr, "coxctl: {}\n", done.error().message);
+    });
+    return sub;
+}
+
+CLI::App* store_command(CLI::App& parent, const char* name, const char* help,
+                        std::function<base::Status()> run) {
+    auto* sub = plain_command(parent, name, help, std::move(run));
     add_common(sub);
     return sub;
 }
 
-CLI::App* etcdctl_command(CLI::App& parent, int* exit_code, const char* name, const char* help,
+CLI::App* etcdctl_command(CLI::App& parent, const char* name, const char* help,
                           std::function<base::Status()> run) {
-    auto* sub = store_command(parent, exit_code, name, help, std::move(run));
+    auto* sub = store_command(parent, name, help, std::move(run));
     add_etcdctl_options(sub);
     return sub;
 }
 
-CLI::App* file_command(CLI::App& parent, int* exit_code, const char* name, const char* help,
+CLI::App* file_command(CLI::App& parent, const char* name, const char* help,
                        std::function<base::Status()> run) {
-    auto* sub = command(parent, exit_code, name, help, std::move(run));
+    auto* sub = plain_command(parent, name, help, std::move(run));
     add_output(sub, {"table", "json"});
     return sub;
 }

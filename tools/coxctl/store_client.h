@@ -39,11 +39,28 @@ base::Result<Target> make_target(const std::vector<std::string>& endpoints,
 // True for -o json, and for -o yaml, with which print_json() prints YAML.
 bool as_json();
 bool as_yaml();
-const std::string& host_directory();
+// The value of --host-dir, or of a host_command()'s --dir.
+std::string& host_directory();
 base::Millis call_timeout();
+// Prints whichever of the two -o selects.
+base::Status print_result(const boost::json::object& json, const std::string& text);
+
+// 0, or 1 after a command has returned an error, unless the command has set another code.
+int exit_code();
+void set_exit_code(int code);
 
 // Whether the running command has this flag on its command line, and not only from a variable.
 bool has_flag(const std::string& name);
+
+// A flag with bounds. Its default is `value`.
+CLI::Option* add_number(CLI::App* command, const char* name, int& value, const char* help,
+                        int least, int most);
+// A flag whose values may also be separated by commas.
+CLI::Option* add_list(CLI::App* command, const char* name, std::vector<std::string>& values,
+                      const char* help);
+// A flag with a duration such as 5s.
+CLI::Option* add_duration(CLI::App* app, const char* name, const char* help,
+                          const std::function<void(base::Millis)>& set);
 
 // Adds --cluster and its variable.
 CLI::Option* add_cluster_option(CLI::App* command);
@@ -77,14 +94,17 @@ base::Result<std::int64_t> lease_id(const std::string& text);
 // Prompts on the terminal, without echo. InvalidArgument with `hint` if there is none.
 base::Result<std::string> read_password(const std::string& prompt, const std::string& hint);
 
-// A command with the flags that all have; `run` is called while the line is parsed.
-CLI::App* store_command(CLI::App& parent, int* exit_code, const char* name, const char* help,
+// A command without flags. `run` is called while the line is parsed, and its error is printed.
+CLI::App* plain_command(CLI::App& parent, const char* name, const char* help,
+                        std::function<base::Status()> run);
+// The same with the flags that select a datastore.
+CLI::App* store_command(CLI::App& parent, const char* name, const char* help,
                         std::function<base::Status()> run);
 // The same with etcdctl's global flags, for a command that prints through responses.h.
-CLI::App* etcdctl_command(CLI::App& parent, int* exit_code, const char* name, const char* help,
+CLI::App* etcdctl_command(CLI::App& parent, const char* name, const char* help,
                           std::function<base::Status()> run);
 // The same for one that asks no store: its only flag is --output.
-CLI::App* file_command(CLI::App& parent, int* exit_code, const char* name, const char* help,
+CLI::App* file_command(CLI::App& parent, const char* name, const char* help,
                        std::function<base::Status()> run);
 
 }  // namespace tools

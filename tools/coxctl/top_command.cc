@@ -5,13 +5,13 @@
 #include <CLI/CLI.hpp>
 
 #include "hosts/node/master_host.h"
+#include "tools/coxctl/commands.h"
 #include "tools/coxctl/store_client.h"
-#include "tools/coxctl/store_commands.h"
 #include "tools/coxctl/top/top.h"
 
 namespace tools {
 
-void add_top_command(CLI::App& app, int* exit_code) {
+void add_top_command(CLI::App& app) {
     static top::Options options;
     static std::string host = kHostDirectory, sort = "load";
     const auto run = []() -> base::Status {
@@ -26,9 +26,8 @@ void add_top_command(CLI::App& app, int* exit_code) {
         options.as_json = as_json();
         return top::run(options);
     };
-    auto* command =
-        file_command(app, exit_code, "top",
-                     "Show the API servers, and the users and resources that load them.", run);
+    auto* command = file_command(
+        app, "top", "Show the API servers, and the users and resources that load them.", run);
     command->add_option("--kubeconfig", options.kubeconfig,
                         "Path of the kubeconfig. Default: the local cluster's, $KUBECONFIG, the "
                         "one in --host-dir, or ~/.kube/config.");
@@ -44,12 +43,10 @@ void add_top_command(CLI::App& app, int* exit_code) {
         ->check(CLI::IsMember(keys))
         ->capture_default_str();
     command->add_flag("--resources", options.view.shows_resources, "Show resources, not users.");
-    command->add_option("--interval-ms", options.interval_ms, "Refresh interval, in milliseconds.")
-        ->check(CLI::Range(100, 3'600'000))
-        ->capture_default_str();
-    command->add_option("--timeout-ms", options.timeout_ms, "Request timeout, in milliseconds.")
-        ->check(CLI::Range(1, 3'600'000))
-        ->capture_default_str();
+    add_number(command, "--interval-ms", options.interval_ms, "Refresh interval, in milliseconds.",
+               100, 3'600'000);
+    add_number(command, "--timeout-ms", options.timeout_ms, "Request timeout, in milliseconds.", 1,
+               3'600'000);
 }
 
 }  // namespace tools

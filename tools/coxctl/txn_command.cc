@@ -1,16 +1,15 @@
 // `coxctl txn`.
 
-#include <fmt/format.h>
-
 #include <CLI/CLI.hpp>
 #include <boost/json.hpp>
 #include <charconv>
 #include <sstream>
 
+#include "base/ascii.h"
 #include "kvstore/proto/rpc.pb.h"
+#include "tools/coxctl/commands.h"
 #include "tools/coxctl/responses.h"
 #include "tools/coxctl/store_client.h"
-#include "tools/coxctl/store_commands.h"
 
 namespace tools {
 
@@ -31,13 +30,8 @@ base::Result<pb::Compare> parse_compare(std::string text) {
                    : text[op] == '=' ? pb::Compare::EQUAL
                    : text[op] == '<' ? pb::Compare::LESS
                                      : pb::Compare::GREATER);
-    auto trim = [](const std::string& s) {
-        const auto a = s.find_first_not_of(' ');
-        const auto b = s.find_last_not_of(' ');
-        return a == std::string::npos ? std::string() : s.substr(a, b - a + 1);
-    };
-    std::string left = trim(text.substr(0, op));
-    const std::string right = trim(text.substr(op + (unequal ? 2 : 1)));
+    const std::string left(base::trim(text.substr(0, op), " "));
+    const std::string right(base::trim(text.substr(op + (unequal ? 2 : 1)), " "));
     const auto open = left.find('(');
     if (open == std::string::npos || left.back() != ')') {
         out.set_target(pb::Compare::VALUE);
@@ -94,47 +88,39 @@ base::Result<pb::RequestOp> parse_op(const std::string& text) {
 base::Status txn(const std::vector<std::string>& ifs, const std::vector<std::string>& thens,
                  const std::vector<std::string>& elses) {
     pb::TxnRequest request;
-    for (const auto& text : ifs) {
-        TRY(*request.add_compare(), parse_compare(text));
+    for (const auto& word : ifs) {
+        TRY(*request.add_compare(), parse_compare(word));
     }
-    for (const auto& text : thens) {
-        TRY(*request.add_success(), parse_op(text));
+    for (const auto& word : thens) {
+        TRY(*request.add_success(), parse_op(word));
     }
-    for (const auto& text : elses) {
-        TRY(*request.add_failure(), parse_op(text));
+    for (const auto& word : elses) {
+        TRY(*request.add_failure(), parse_op(word));
     }
     TRY(auto response, call(request));
     json::array responses;
+    std::string text = response.succeeded() ? "SUCCESS\n" : "FAILURE\n";
     for (const auto& r : response.responses()) {
         json::object out;
         if (r.has_response_put()) out["put"] = "OK";
         if (r.has_response_delete_range()) out["deleted"] = r.response_delete_range().deleted();
-        if (r.has_response_range()) {
-            json::array kvs;
-            for (const auto& kv : r.response_range().kvs())
-                kvs.push_back(kv_json(kv));
-            out["kvs"] = std::move(kvs);
-        }
+        if (r.has_response_range()) out["kvs"] = kvs_json(r.response_range().kvs());
+        text += json::serialize(out) + "\n";
         responses.push_back(std::move(out));
     }
-    if (print_for_write_out(response)) return {};
-    if (as_json())
-        return print_json(json::object{{"revision", response.header().revision()},
-                                       {"succeeded", response.succeeded()},
-                                       {"responses", responses}}),
-               base::Status();
-    fmt::print("{}\n", response.succeeded() ? "SUCCESS" : "FAILURE");
-    for (const auto& r : responses)
-        fmt::print("{}\n", json::serialize(r));
-    return {};
+    return print_response(response,
+                          {{"revision", response.header().revision()},
+                           {"succeeded", response.succeeded()},
+                           {"responses", responses}},
+                          text);
 }
 
 }  // namespace
 
-void add_txn_command(CLI::App& app, int* exit_code) {
+void add_txn_command(CLI::App& app) {
     static std::vector<std::string> ifs, thens, elses;
     auto* txn_command =
-        etcdctl_command(app, exit_code, "txn",
+        etcdctl_command(app, "txn",
                         "Run a transaction: evaluate the comparisons, then apply one "
                         "of two lists of operations atomically.",
                         [] { return txn(ifs, thens, elses); });

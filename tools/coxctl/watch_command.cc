@@ -11,10 +11,10 @@
 #include "base/blocking.h"
 #include "hosts/local/owned.h"
 #include "tools/coxctl/command_line.h"
+#include "tools/coxctl/commands.h"
 #include "tools/coxctl/key_range.h"
 #include "tools/coxctl/responses.h"
 #include "tools/coxctl/store_client.h"
-#include "tools/coxctl/store_commands.h"
 #include "tools/coxctl/store_connection.h"
 
 namespace tools {
@@ -76,8 +76,8 @@ void print_watch_response(const pb::WatchResponse& response) {
     if (!print_for_write_out(response)) {
         const std::int64_t revision = response.header().revision();
         if (response.events().empty())
-            print_response(response, {{"type", "PROGRESS"}, {"revision", revision}},
-                           fmt::format("progress notify: {}\n", revision));
+            (void)print_response(response, {{"type", "PROGRESS"}, {"revision", revision}},
+                                 fmt::format("progress notify: {}\n", revision));
         for (const auto& event : response.events())
             print_event(event);
     }
@@ -204,7 +204,7 @@ base::Task<void> watch_keys(base::Loop* loop, Target store, KeyWatch watch, bool
 
 }  // namespace
 
-void add_watch_command(CLI::App& app, int* exit_code) {
+void add_watch_command(CLI::App& app) {
     static KeyWatch watch;
     static bool is_interactive = false;
     const auto run = []() -> base::Status {
@@ -215,7 +215,7 @@ void add_watch_command(CLI::App& app, int* exit_code) {
         return base::run_blocking<void>(
             [&](base::Loop& loop) { return watch_keys(&loop, store, watch, is_interactive); });
     };
-    auto* command = etcdctl_command(app, exit_code, "watch",
+    auto* command = etcdctl_command(app, "watch",
                                     "Print changes to keys as they happen. The watch resumes on "
                                     "another member if its member fails.",
                                     run);

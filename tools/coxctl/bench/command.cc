@@ -1,4 +1,4 @@
-#include "tools/coxctl/bench/command.h"
+// `coxctl bench`: its flags, its targets and its progress.
 
 #include <linux/magic.h>
 #include <sys/vfs.h>
@@ -15,6 +15,7 @@
 #include "hosts/system/progress.h"
 #include "kvstore/proto/rpc.pb.h"
 #include "tools/coxctl/bench/report.h"
+#include "tools/coxctl/commands.h"
 #include "tools/coxctl/store_client.h"
 
 namespace tools::bench {
@@ -223,14 +224,14 @@ base::Status run_bench(Flags flags) {
 
 void add_load_flags(CLI::App* command, Flags& flags) {
     Options& options = flags.options;
-    const CLI::Range positive(1, 1'000'000);
+    constexpr int kMost = 1'000'000;
     command->add_option("workload", flags.workloads, "What to measure. Default: all three.")
         ->check(CLI::IsMember({"put", "get", "watch"}));
     command
         ->add_option("--clients", flags.clients,
                      "Numbers of concurrent requests. Each workload is measured with each number.")
         ->delimiter(',')
-        ->check(positive)
+        ->check(CLI::Range(1, kMost))
         ->default_str("1,500");
     auto* duration =
         command
@@ -242,32 +243,22 @@ void add_load_flags(CLI::App* command, Flags& flags) {
                      "Number of puts or gets for each row, instead of a duration.")
         ->check(CLI::Range(std::int64_t{1}, std::int64_t{1} << 31))
         ->excludes(duration);
-    command
-        ->add_option("--value-bytes", options.value_bytes, "Size of each value, which is random.")
-        ->check(CLI::Range(0, 16 << 20))
-        ->capture_default_str();
-    command->add_option("--batch", options.batch, "Number of puts in each transaction.")
-        ->check(positive)
-        ->capture_default_str();
-    command->add_option("--watchers", options.watchers, "Number of watches that receive each put.")
-        ->check(positive)
-        ->capture_default_str();
-    command
-        ->add_option("--connections", options.connections,
-                     "Number of connections, rounded up to a multiple of the endpoints.")
-        ->check(CLI::Range(1, 1000))
-        ->capture_default_str();
+    add_number(command, "--value-bytes", options.value_bytes,
+               "Size of each value, which is random.", 0, 16 << 20);
+    add_number(command, "--batch", options.batch, "Number of puts in each transaction.", 1, kMost);
+    add_number(command, "--watchers", options.watchers, "Number of watches that receive each put.",
+               1, kMost);
+    add_number(command, "--connections", options.connections,
+               "Number of connections, rounded up to a multiple of the endpoints.", 1, 1000);
     command->add_flag("--serializable", options.is_serializable,
                       "Read from each member's own data, without a quorum.");
     command->add_flag("--keep", flags.keeps_keys, "Do not remove the keys in the end.");
 }
 
 void add_versus_flags(CLI::App* command, Flags& flags) {
-    auto* versus = command
-                       ->add_option("--versus", flags.versus,
-                                    "Also measure a second datastore: its endpoints, or the "
-                                    "directory of a local cluster.")
-                       ->delimiter(',');
+    auto* versus = add_list(command, "--versus", flags.versus,
+                            "Also measure a second datastore: its endpoints, or the "
+                            "directory of a local cluster.");
     const auto add = [&](const char* name, std::string& value, std::string_view like) {
         command->add_option(name, value, fmt::format("As {}, for the endpoints of --versus.", like))
             ->needs(versus);
@@ -281,10 +272,10 @@ void add_versus_flags(CLI::App* command, Flags& flags) {
 }  // namespace
 }  // namespace tools::bench
 
-void tools::add_bench_command(CLI::App& app, int* exit_code) {
+void tools::add_bench_command(CLI::App& app) {
     auto flags = std::make_shared<bench::Flags>();
     CLI::App* command = store_command(
-        app, exit_code, "bench",
+        app, "bench",
         "Measure the rates and latencies of puts, gets and watches. Without --cluster or "
         "--endpoints, it starts a temporary cluster. It works with any etcd v3 server.",
         [flags] { return bench::run_bench(*flags); });

@@ -1,4 +1,4 @@
-#include "tools/coxctl/chaos/command.h"
+// `coxctl cluster chaos`: its flags and its output.
 
 #include <CLI/CLI.hpp>
 #include <boost/json.hpp>
@@ -8,6 +8,8 @@
 #include "base/random.h"
 #include "hosts/system/progress.h"
 #include "tools/coxctl/chaos/chaos.h"
+#include "tools/coxctl/commands.h"
+#include "tools/coxctl/store_client.h"
 
 namespace tools {
 namespace {
@@ -107,7 +109,7 @@ base::Result<bool> run_chaos(const ChaosFlags& flags) {
 
 }  // namespace
 
-void add_chaos_command(CLI::App& cluster, int* exit_code) {
+void add_chaos_command(CLI::App& cluster) {
     auto flags = std::make_shared<ChaosFlags>();
     CLI::App* command = cluster.add_subcommand(
         "chaos",
@@ -120,10 +122,10 @@ void add_chaos_command(CLI::App& cluster, int* exit_code) {
     command->add_option("-o,--output", flags->format, "Output format: table or json.")
         ->check(CLI::IsMember({"table", "json"}))
         ->capture_default_str();
-    command->callback([flags, exit_code] {
+    command->callback([flags] {
         const auto has_passed = run_chaos(*flags);
         if (!has_passed) say("coxctl: {}", has_passed.error().message);
-        *exit_code = has_passed ? int(!*has_passed) : 2;
+        set_exit_code(has_passed ? int(!*has_passed) : 2);
     });
 }
 

@@ -6,11 +6,13 @@
 #include <map>
 
 #include "base/candidate.h"
+#include "hosts/node/host_api.h"
 
 namespace top {
 namespace {
 
 namespace json = boost::json;
+using tools::array_at, tools::string_at, tools::value_at;
 
 constexpr std::pair<const char*, double Row::*> kNumbers[] = {
     {"cpuCores", &Row::cpu_cores},
@@ -21,17 +23,6 @@ constexpr std::pair<const char*, double Row::*> kNumbers[] = {
     {"queued", &Row::queued},
     {"heldBytes", &Row::held_bytes}};
 
-// Null if it is missing.
-const json::value& field(const json::value& object, std::string_view key) {
-    static const json::value null;
-    const json::value* found = object.is_object() ? object.get_object().if_contains(key) : nullptr;
-    return found != nullptr ? *found : null;
-}
-
-std::string text(const json::value& value) {
-    return value.is_string() ? std::string(value.get_string()) : std::string();
-}
-
 // Not negative, and small enough for an integer.
 double number(const json::value& value) {
     constexpr double kLargest = 1e18;
@@ -40,11 +31,6 @@ double number(const json::value& value) {
 
 std::int64_t integer(const json::value& value) {
     return std::llround(number(value));
-}
-
-const json::array& items(const json::value& value) {
-    static const json::array none;
-    return value.is_array() ? value.get_array() : none;
 }
 
 json::value parse(std::string_view body) {
@@ -57,28 +43,28 @@ json::value parse(std::string_view body) {
 
 std::vector<Row> parse_rows(const json::value& rows) {
     std::vector<Row> out;
-    for (const json::value& item : items(rows)) {
+    for (const json::value& item : array_at(rows, "")) {
         Row& row = out.emplace_back();
-        row.name = text(field(item, "name"));
-        row.priority_level = text(field(item, "priorityLevel"));
-        row.top_request = text(field(item, "topRequest"));
+        row.name = string_at(item, "/name");
+        row.priority_level = string_at(item, "/priorityLevel");
+        row.top_request = string_at(item, "/topRequest");
         for (const auto& [key, member] : kNumbers)
-            row.*member = number(field(item, key));
+            row.*member = number(value_at(item, std::string("/") + key));
     }
     return out;
 }
 
 Datastore parse_datastore(const json::value& store) {
     Datastore out;
-    out.member_id = text(field(store, "memberID"));
-    const std::string leader = text(field(store, "leaderID"));
+    out.member_id = string_at(store, "/memberID");
+    const std::string leader = string_at(store, "/leaderID");
     out.has_leader = !leader.empty() && leader != "0";
     out.is_leader = out.has_leader && leader == out.member_id;
-    out.revision = integer(field(store, "revision"));
-    out.term = integer(field(store, "raftTerm"));
-    out.committed_index = integer(field(store, "raftIndex"));
-    out.applied_index = integer(field(store, "raftAppliedIndex"));
-    out.cache_revision = integer(field(store, "cacheRevision"));
+    out.revision = integer(value_at(store, "/revision"));
+    out.term = integer(value_at(store, "/raftTerm"));
+    out.committed_index = integer(value_at(store, "/raftIndex"));
+    out.applied_index = integer(value_at(store, "/raftAppliedIndex"));
+    out.cache_revision = integer(value_at(store, "/cacheRevision"));
     return out;
 }
 
@@ -194,32 +180,32 @@ std::string Sample::to_json(SortKey key) const {
 
 base::Result<Server> parse_load(std::string_view body) {
     const json::value report = parse(body);
-    if (!field(report, "users").is_array())
+    if (!value_at(report, "/users").is_array())
         return base::invalid_argument("the response to GET /debug/load is not a load report");
     Server out;
-    out.address = text(field(report, "server"));
-    for (const json::value& peer : items(field(report, "servers")))
-        out.peers.push_back(text(peer));
-    out.ready = field(report, "ready") == true;
-    out.workers = integer(field(report, "workers"));
-    out.busy = number(field(report, "busy"));
-    out.connections = integer(field(report, "connections"));
-    const json::value& memory = field(report, "memory");
-    out.limit_bytes = integer(field(memory, "limitBytes"));
-    out.used_bytes = integer(field(memory, "usedBytes"));
-    out.client_bytes = integer(field(memory, "clientBytes"));
-    out.pressure = text(field(memory, "pressure"));
-    if (const json::value& store = field(report, "datastore"); store.is_object())
+    out.address = string_at(report, "/server");
+    for (const json::value& peer : array_at(report, "/servers"))
+        out.peers.push_back(string_at(peer, ""));
+    out.ready = value_at(report, "/ready") == true;
+    out.workers = integer(value_at(report, "/workers"));
+    out.busy = number(value_at(report, "/busy"));
+    out.connections = integer(value_at(report, "/connections"));
+    const json::value& memory = value_at(report, "/memory");
+    out.limit_bytes = integer(value_at(memory, "/limitBytes"));
+    out.used_bytes = integer(value_at(memory, "/usedBytes"));
+    out.client_bytes = integer(value_at(memory, "/clientBytes"));
+    out.pressure = string_at(memory, "/pressure");
+    if (const json::value& store = value_at(report, "/datastore"); store.is_object())
         out.datastore = parse_datastore(store);
-    out.users = parse_rows(field(report, "users"));
-    out.resources = parse_rows(field(report, "resources"));
+    out.users = parse_rows(value_at(report, "/users"));
+    out.resources = parse_rows(value_at(report, "/resources"));
     return out;
 }
 
 base::Result<std::string> parse_holder(std::string_view body) {
     const json::value lease = parse(body);
-    if (!field(lease, "spec").is_object()) return base::invalid_argument("not a Lease");
-    return base::candidate_name(text(field(field(lease, "spec"), "holderIdentity")));
+    if (!value_at(lease, "/spec").is_object()) return base::invalid_argument("not a Lease");
+    return base::candidate_name(string_at(lease, "/spec/holderIdentity"));
 }
 
 }  // namespace top

@@ -4,8 +4,9 @@
 #include <sys/ioctl.h>
 #include <unistd.h>
 
-#include <cerrno>
 #include <cstdlib>
+
+#include "base/file.h"
 
 namespace top {
 namespace {
@@ -17,11 +18,7 @@ constexpr std::string_view kLeave = "\x1b[?25h\x1b[?1049l";
 // Errors are ignored: a terminal that has gone also sends SIGHUP.
 // It bypasses stdout, on which coxctl escapes control characters.
 void put(std::string_view text) {
-    while (!text.empty()) {
-        const ssize_t written = ::write(STDOUT_FILENO, text.data(), text.size());
-        if (written < 0 && errno != EINTR) return;
-        if (written > 0) text.remove_prefix(static_cast<std::size_t>(written));
-    }
+    (void)base::write_all(STDOUT_FILENO, text, "the terminal");
 }
 
 std::string_view environment(const char* name) {

@@ -4,6 +4,8 @@
 
 #include <algorithm>
 
+#include "tools/coxctl/output.h"
+
 namespace top {
 namespace {
 
@@ -20,17 +22,6 @@ constexpr std::size_t kGap = 2;
 // Names are cut to this before columns are dropped, and to kShortestName after that.
 constexpr std::size_t kLongName = 40;
 constexpr std::size_t kShortestName = 21;
-
-// Replaces each byte that is not printable ASCII by \xNN, so that a byte is one column wide.
-std::string printable(std::string_view text) {
-    std::string out;
-    for (const char c : text)
-        if (c >= ' ' && c <= '~')
-            out += c;
-        else
-            out += fmt::format("\\x{:02x}", static_cast<unsigned char>(c));
-    return out;
-}
 
 std::string count(double value) {
     if (value > 0 && value < 9.95) return fmt::format("{:.1f}", value);
@@ -60,7 +51,7 @@ std::string fit(const std::string& name, std::size_t width) {
 std::vector<Line> table(const std::vector<Column>& columns, std::vector<Cells> rows,
                         std::size_t limit) {
     for (Cells& row : rows)
-        std::ranges::transform(row, row.begin(), printable);
+        std::ranges::transform(row, row.begin(), tools::printable_ascii);
     Cells& titles = *rows.emplace(rows.begin());
     for (const Column& column : columns)
         titles.emplace_back(column.title);
@@ -154,7 +145,8 @@ std::vector<Line> load_table(const Sample& sample, const View& view, std::size_t
                         count(row.requests_per_second), bytes(row.bytes_per_second),
                         count(row.rejected_per_second), fmt::format("{:.0f}", row.watches),
                         fmt::format("{:.0f}", row.queued), bytes(row.held_bytes),
-                        row.priority_level, printable(row.top_request).substr(0, request_width)});
+                        row.priority_level,
+                        tools::printable_ascii(row.top_request).substr(0, request_width)});
         rows.back().resize(columns.size());
     }
     return table(columns, std::move(rows), limit);
@@ -162,7 +154,7 @@ std::vector<Line> load_table(const Sample& sample, const View& view, std::size_t
 
 std::string holder_text(const Holder& holder) {
     if (!holder.error.empty()) return "unknown (" + holder.error + ")";
-    return holder.name.empty() ? "none" : printable(holder.name);
+    return holder.name.empty() ? "none" : tools::printable_ascii(holder.name);
 }
 
 std::string keys_text(const View& view) {
