@@ -30,11 +30,12 @@ TEST(Spec, AMergeKeepsOverridesAndCommentsAndCanBeRepeated) {
 
 TEST(Spec, FilesCanNameEachOther) {
     const auto directory = *make_temporary_directory();
-    ASSERT_TRUE(base::write_file_atomic(*directory + "/spec", "a: $FILES/one\n$FILES/two: end"));
+    ASSERT_TRUE(
+        base::write_file_atomic(*directory + "/spec", "ca-file: $FILES/one\n$FILES/two: end"));
     ASSERT_TRUE(base::write_file_atomic(*directory + "/one", "$FILES/two"));
     const Spec spec = *read_spec(*directory + "/spec");
     ASSERT_TRUE(install_spec_files(spec, *directory));
-    const std::string one = resolve_spec(spec, {*directory, ""}).at("a").front();
+    const std::string one = resolve_spec(spec, {*directory, ""}).at("ca-file").front();
     remove_unused_spec_files(*directory, one);
     EXPECT_EQ(*base::read_file(*base::read_file(one)), "end");
     remove_unused_spec_files(*directory, "");
@@ -45,8 +46,10 @@ TEST(Spec, BadFilesAreRejected) {
     const auto directory = *make_temporary_directory();
     ASSERT_TRUE(base::write_file_atomic(*directory + "/binary", "\xff"));
     ASSERT_TRUE(base::write_file_atomic(*directory + "/large", std::string(300'000, 'x')));
-    for (const char* text : {"", "a:", "a: 1\na: 2", "a: {b: c}", "$FILES/../x: y", "a: $FILES/..",
-                             "$FILES/x: []", "a: $FILES/binary", "a: $FILES/large"}) {
+    for (const char* text :
+         {"", "ca-file:", "ca-file: 1\nca-file: 2", "ca-file: {b: c}", "$FILES/../x: y",
+          "ca-file: $FILES/..", "$FILES/x: []", "ca-file: $FILES/binary", "ca-file: $FILES/large",
+          "ca-fil: a", "event-ttl: soon"}) {
         ASSERT_TRUE(base::write_file_atomic(*directory + "/spec", text));
         EXPECT_FALSE(read_spec(*directory + "/spec")) << text;
     }
