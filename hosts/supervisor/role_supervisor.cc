@@ -69,15 +69,21 @@ base::Task<void> wait_for_exit(int pid, base::Millis period) {
     co_return ec && process->is_open() ? base::cancelled("the supervisor stops") : base::Status();
 }
 
-}  // namespace
-
-struct RoleSupervisor::Impl {
-    explicit Impl(Options given)
+struct RunningSupervisor final : RoleSupervisor {
+    explicit RunningSupervisor(Options given)
         : options(std::move(given)),
           // By then another member has taken over, and a merely slow role has had its chance.
           hang_timeout(std::max<base::Millis>(kMinHangTimeout, 2 * options.lease_duration)),
           roles{{kControllersRole, options.api_client(kControllersRole)},
                 {kSchedulerRole, options.api_client(kSchedulerRole)}} {}
+    ~RunningSupervisor() override { stop(); }
+
+    void stop() override {
+        if (!std::exchange(started, false)) return;
+        base::run_on(loop, [this] { return close(); });
+        loop.stop();
+        loop.join();
+    }
 
     base::Status spawn(Supervised* s) {
         TRY(s->channel, RoleChannel::create(options.role_access(s->role), s->quarantined, uuid));
@@ -181,7 +187,10 @@ struct RoleSupervisor::Impl {
     }
 
     base::Awaitable<void> supervise(Supervised* s) {
-        auto& restarts = restart_counter(s->role);
+        auto& restarts = base::metrics().counter(
+            "coxswain_role_restarts_total",
+            "Number of restarts of the controller or scheduler process after a crash or hang.",
+            {{"role", s->role.name}});
         while (!is_present || !options.api_ready())
             if (const auto slept = co_await base::sleep_for(10ms); !slept) co_return;
         for (base::Retry retry({kFirstBackoff, kMaxBackoff}); !tasks.stopping();) {
@@ -203,13 +212,6 @@ struct RoleSupervisor::Impl {
             if (tasks.stopping()) co_return;
             if (const auto slept = co_await base::sleep_for(backoff); !slept) co_return;
         }
-    }
-
-    static base::Counter& restart_counter(const ElectedRole& role) {
-        return base::metrics().counter(
-            "coxswain_role_restarts_total",
-            "Number of restarts of the controller or scheduler process after a crash or hang.",
-            {{"role", role.name}});
     }
 
     base::Awaitable<void> close() {
@@ -251,14 +253,11 @@ struct RoleSupervisor::Impl {
     bool started = false;
 };
 
-RoleSupervisor::RoleSupervisor(std::unique_ptr<Impl> impl) : impl_(std::move(impl)) {}
-RoleSupervisor::~RoleSupervisor() {
-    stop();
-}
+}  // namespace
 
 std::unique_ptr<RoleSupervisor> RoleSupervisor::start(Options options) {
     CHECK(options.argv.size() >= 2, "the command line names the program and its command");
-    auto impl = std::make_unique<Impl>(std::move(options));
+    auto impl = std::make_unique<RunningSupervisor>(std::move(options));
     impl->loop.start();
     impl->loop.run_and_wait([self = impl.get()] {
         self->presence =
@@ -276,14 +275,7 @@ std::unique_ptr<RoleSupervisor> RoleSupervisor::start(Options options) {
         }
     });
     impl->started = true;
-    return std::unique_ptr<RoleSupervisor>(new RoleSupervisor(std::move(impl)));
-}
-
-void RoleSupervisor::stop() {
-    if (!std::exchange(impl_->started, false)) return;
-    base::run_on(impl_->loop, [this] { return impl_->close(); });
-    impl_->loop.stop();
-    impl_->loop.join();
+    return impl;
 }
 
 }  // namespace tools

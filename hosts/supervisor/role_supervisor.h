@@ -30,14 +30,9 @@ class RoleSupervisor {
         std::function<std::shared_ptr<kvstore::Client>(base::Loop&)> store_client;
     };
     static std::unique_ptr<RoleSupervisor> start(Options options);
-    ~RoleSupervisor();
+    virtual ~RoleSupervisor() = default;
     // Lets the roles release their Leases, and kills those that do not exit in time.
-    void stop();
-
-  private:
-    struct Impl;
-    explicit RoleSupervisor(std::unique_ptr<Impl> impl);
-    std::unique_ptr<Impl> impl_;
+    virtual void stop() = 0;
 };
 
 }  // namespace tools

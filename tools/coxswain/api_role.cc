@@ -11,6 +11,7 @@
 #include "api/codec/scalars.h"
 #include "apiserver/admission/config.h"
 #include "apiserver/encryption/encrypting_store.h"
+#include "apiserver/local_client.h"
 #include "apiserver/server.h"
 #include "base/blocking.h"
 #include "base/cgroup.h"
@@ -215,7 +216,7 @@ struct ApiLoop {
         } else {
             own_worker = std::make_unique<apiserver::Worker>(*sequencer->server, loop, store);
         }
-        if (!config.host_dir.empty()) TRY_VOID(admit_hosts(local));
+        if (!config.host_dir.empty()) admit_hosts(local);
         if (local != nullptr && config.isolates_roles())
             roles = std::make_unique<RoleListener>(api(), store,
                                                    sequencer ? sequencer->roles.get() : nullptr);
@@ -252,9 +253,9 @@ struct ApiLoop {
     }
 
     // Those that want to become masters, too, ask here.
-    base::Status admit_hosts(StoreRole* local) {
-        const hosts::Lifetimes& lives = config.lifetimes;
-        hosts::JoinService::Options join{host_files(config), lives, {client_url(config)}};
+    void admit_hosts(StoreRole* local) {
+        hosts::JoinService::Options join{host_files(config), config.lifetimes,
+                                         {client_url(config)}};
         if (local == nullptr) join.stores = config.store_endpoints;
         join.has_workers = !config.store.pod_network.empty();
         joins = std::make_unique<hosts::JoinService>(store, std::move(join));
@@ -263,7 +264,6 @@ struct ApiLoop {
                 return serve_backends(&config, local, store.get(), std::move(exchange));
             return joins->serve(std::move(exchange));
         });
-        return {};
     }
 
     base::Awaitable<void> begin_stop() {
@@ -304,6 +304,53 @@ struct ApiLoop {
     std::unique_ptr<RoleListener> roles;
 };
 
+struct RunningApiRole final : ApiRole {
+    explicit RunningApiRole(Config c) : config(std::move(c)) {}
+    ~RunningApiRole() override { stop(); }
+
+    std::shared_ptr<api::Client> client(const ElectedRole& role,
+                                        std::string_view account) override {
+        return main.server->make_client(apiserver::component_user(role.component, account),
+                                        role.component);
+    }
+
+    std::shared_ptr<api::Client> admin_client(const std::string& component) override {
+        return main.server->make_client(apiserver::User::internal(component));
+    }
+
+    RoleAccess role_access(const ElectedRole& role) const override {
+        CHECK(main.roles != nullptr);
+        return main.roles->access(role);
+    }
+
+    bool ready() override {
+        bool out = false;
+        main.loop.run_and_wait([&] { out = main.server->ready(); });
+        return out;
+    }
+
+    void leave() override {
+        main.loop.run_and_wait([this] { main.server->leave(); });
+    }
+
+    void stop() override {
+        if (std::exchange(stopped, true)) return;
+        base::run_on(main.loop, [&] { return main.begin_stop(); });
+        for (ApiLoop& worker : workers)
+            base::run_on(worker.loop, [&] { return worker.begin_stop(); });
+        // It stops its workers, too, and must outlive them.
+        base::run_on(main.loop, [&] { return main.stop_server(); });
+        for (ApiLoop& worker : workers)
+            worker.close();
+        main.close();
+    }
+
+    Config config;
+    ApiLoop main{config, "api"};
+    std::list<ApiLoop> workers;  // none if the main loop serves the requests itself
+    bool stopped = false;
+};
+
 }  // namespace
 
 base::Result<apiserver::encryption::Options> encryption_options(const Config& config) {
@@ -325,31 +372,16 @@ base::Result<kvstore::RemoteClientOptions> remote_store_options(const Config& co
     return options;
 }
 
-struct ApiRole::Impl {
-    explicit Impl(Config c) : config(std::move(c)) {}
-
-    Config config;
-    ApiLoop main{config, "api"};
-    std::list<ApiLoop> workers;  // none if the main loop serves the requests itself
-    bool stopped = false;
-};
-
-ApiRole::ApiRole(std::unique_ptr<Impl> impl) : impl_(std::move(impl)) {}
-ApiRole::~ApiRole() {
-    stop();
-}
-
 base::Result<std::unique_ptr<ApiRole>> ApiRole::start(const Config& config, StoreRole* store) {
     TRY(const auto options, server_options(config));
-    std::unique_ptr<ApiRole> role(new ApiRole(std::make_unique<Impl>(config)));
-    Impl& impl = *role->impl_;
-    TRY_VOID(impl.main.run([&] { return impl.main.open(store, options, nullptr); }));
+    auto role = std::make_unique<RunningApiRole>(config);
+    TRY_VOID(role->main.run([&] { return role->main.open(store, options, nullptr); }));
     const unsigned count = worker_count(config);
     for (unsigned i = 1; count > 1 && i <= count; ++i) {
-        ApiLoop& worker = impl.workers.emplace_back(impl.config, fmt::format("api-{}", i));
-        TRY_VOID(worker.run([&] { return worker.open(store, options, &impl.main); }));
+        ApiLoop& worker = role->workers.emplace_back(role->config, fmt::format("api-{}", i));
+        TRY_VOID(worker.run([&] { return worker.open(store, options, &role->main); }));
     }
-    TRY_VOID(impl.main.run([&] { return impl.main.start(impl.workers); }));
+    TRY_VOID(role->main.run([&] { return role->main.start(role->workers); }));
     return role;
 }
 
@@ -374,50 +406,14 @@ base::Status ApiRole::check(Config config) {
     config.api.compaction_interval = {};
     config.store_endpoints = {client_url(config)};
     TRY(const auto options, server_options(config));
-    const ApiRole role(std::make_unique<Impl>(std::move(config)));
-    ApiLoop& main = role.impl_->main;
+    RunningApiRole role(std::move(config));
+    ApiLoop& main = role.main;
     return main.run([&]() -> base::Status {
         TRY_VOID(main.open(nullptr, options, nullptr));
         if (const auto& tls = main.server->options().http.tls)
             TRY_VOID(net::TlsContext::for_server(*tls));
         return {};
     });
-}
-
-std::shared_ptr<api::Client> ApiRole::client(const ElectedRole& role, std::string_view account) {
-    return impl_->main.server->make_client(role_user(role, account), role.component);
-}
-
-std::shared_ptr<api::Client> ApiRole::admin_client(const std::string& component) {
-    return impl_->main.server->make_client(apiserver::User::internal(component));
-}
-
-RoleAccess ApiRole::role_access(const ElectedRole& role) const {
-    CHECK(impl_->main.roles != nullptr);
-    return impl_->main.roles->access(role);
-}
-
-bool ApiRole::ready() {
-    bool out = false;
-    impl_->main.loop.run_and_wait([&] { out = impl_->main.server->ready(); });
-    return out;
-}
-
-void ApiRole::leave() {
-    impl_->main.loop.run_and_wait([this] { impl_->main.server->leave(); });
-}
-
-void ApiRole::stop() {
-    if (std::exchange(impl_->stopped, true)) return;
-    ApiLoop& main = impl_->main;
-    base::run_on(main.loop, [&] { return main.begin_stop(); });
-    for (ApiLoop& worker : impl_->workers)
-        base::run_on(worker.loop, [&] { return worker.begin_stop(); });
-    // It stops its workers, too, and must outlive them.
-    base::run_on(main.loop, [&] { return main.stop_server(); });
-    for (ApiLoop& worker : impl_->workers)
-        worker.close();
-    main.close();
 }
 
 }  // namespace tools

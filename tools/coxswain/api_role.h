@@ -26,23 +26,19 @@ class ApiRole {
     // The errors that start() would return for the flags and their files, from the same code. It
     // listens nowhere, writes nothing and does not use the datastore.
     static base::Status check(Config config);
-    ~ApiRole();
+    virtual ~ApiRole() = default;
     // In process, acting as `role`, or as its service account `account`. This outlives it.
-    std::shared_ptr<api::Client> client(const ElectedRole& role, std::string_view account = {});
+    virtual std::shared_ptr<api::Client> client(const ElectedRole& role,
+                                                std::string_view account) = 0;
     // The same as system:<component> in system:masters.
-    std::shared_ptr<api::Client> admin_client(const std::string& component);
+    virtual std::shared_ptr<api::Client> admin_client(const std::string& component) = 0;
     // For the process of `role`; only where roles are isolated.
-    RoleAccess role_access(const ElectedRole& role) const;
+    virtual RoleAccess role_access(const ElectedRole& role) const = 0;
     // Whether it has loaded its caches and the bootstrap policy. Any thread but its own loop's.
-    bool ready();
+    virtual bool ready() = 0;
     // Its health checks send clients elsewhere from here on; requests are served as before.
-    void leave();
-    void stop();
-
-  private:
-    struct Impl;
-    explicit ApiRole(std::unique_ptr<Impl> impl);
-    std::unique_ptr<Impl> impl_;
+    virtual void leave() = 0;
+    virtual void stop() = 0;
 };
 
 }  // namespace tools

@@ -95,32 +95,6 @@ base::Status check_initial_cluster(const StoreConfig& c, const std::string& name
     return {};
 }
 
-base::Status check_certificate_flags(const ApiConfig& c) {
-    if (!c.serving_certificate.empty() || !c.serving_key.empty()) {
-        TRY_VOID(check_file(c.serving_certificate, "--tls-cert-file"));
-        TRY_VOID(check_file(c.serving_key, "--tls-private-key-file"));
-    }
-    TRY_VOID(check_pair(c.etcd_certificate, c.etcd_key, "--etcd", "-certfile", "-keyfile"));
-    TRY_VOID(check_ca_file(c.etcd_ca, "--etcd-cafile"));
-    const auto& proxy = c.authentication.front_proxy;
-    TRY_VOID(check_ca_file(proxy.ca_file, "--requestheader-client-ca-file"));
-    return check_pair(proxy.client_certificate, proxy.client_key, "--proxy-client");
-}
-
-base::Status check_token_flags(const ApiConfig& c) {
-    TRY_VOID(
-        check_file_if_said(c.service_account_signing_key, "--service-account-signing-key-file"));
-    for (const auto& file : c.service_account_keys)
-        TRY_VOID(check_file(file, "--service-account-key-file"));
-    return {};
-}
-
-base::Status check_kubelet_flags(const ApiConfig& c) {
-    TRY_VOID(check_pair(c.kubelet_certificate, c.kubelet_key, "--kubelet-client", "-certificate",
-                        "-key"));
-    return check_ca_file(c.kubelet_ca, "--kubelet-certificate-authority");
-}
-
 base::Status check(const StoreConfig& c, const std::string& name, bool insecure) {
     if (!insecure) TRY_VOID(check_store_files(c));
     if (const auto times = snapshot_times(c); !times) return times.error();
@@ -159,9 +133,22 @@ base::Status check(const ApiConfig& c, bool insecure) {
                 "--strict-transport-security-directives: expected max-age=SECONDS, "
                 "includeSubDomains or preload, not " +
                 one);
-    TRY_VOID(check_token_flags(c));
-    TRY_VOID(check_certificate_flags(c));
-    TRY_VOID(check_kubelet_flags(c));
+    TRY_VOID(
+        check_file_if_said(c.service_account_signing_key, "--service-account-signing-key-file"));
+    for (const auto& file : c.service_account_keys)
+        TRY_VOID(check_file(file, "--service-account-key-file"));
+    if (!c.serving_certificate.empty() || !c.serving_key.empty()) {
+        TRY_VOID(check_file(c.serving_certificate, "--tls-cert-file"));
+        TRY_VOID(check_file(c.serving_key, "--tls-private-key-file"));
+    }
+    TRY_VOID(check_pair(c.etcd_certificate, c.etcd_key, "--etcd", "-certfile", "-keyfile"));
+    TRY_VOID(check_ca_file(c.etcd_ca, "--etcd-cafile"));
+    const auto& proxy = c.authentication.front_proxy;
+    TRY_VOID(check_ca_file(proxy.ca_file, "--requestheader-client-ca-file"));
+    TRY_VOID(check_pair(proxy.client_certificate, proxy.client_key, "--proxy-client"));
+    TRY_VOID(check_pair(c.kubelet_certificate, c.kubelet_key, "--kubelet-client", "-certificate",
+                        "-key"));
+    TRY_VOID(check_ca_file(c.kubelet_ca, "--kubelet-certificate-authority"));
     if (auto range = api::parse_range(c.service_range); !range)
         return base::invalid_argument("--service-cluster-ip-range: " + range.error().message);
     return {};

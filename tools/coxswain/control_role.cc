@@ -50,11 +50,17 @@ std::string election_identity(const Config& config, const ControlRole::Member& m
     return base::candidate_identity(is_unnamed ? boost::asio::ip::host_name() : config.name, uuid);
 }
 
-}  // namespace
-
-struct ControlRole::Impl {
-    Impl(const Config& c, Member m, const char* thread = "control")
+struct RunningControlRole final : ControlRole {
+    RunningControlRole(const Config& c, Member m, const char* thread = "control")
         : config(c), member(m), loop(thread), authority_timer(loop), member_timer(loop) {}
+    ~RunningControlRole() override { stop(); }
+
+    void stop() override {
+        if (!std::exchange(started, false)) return;
+        base::run_on(loop, [this] { return close(); });
+        loop.stop();
+        loop.join();
+    }
 
     // `agent`: what it writes is its own, and managedFields say so.
     net::ClientOptions remote_options(const char* agent) const {
@@ -151,7 +157,7 @@ struct ControlRole::Impl {
     void start_elections() {
         if (manager) manager->start();
         if (scheduler) scheduler->start();
-        if (Impl* other = scheduler_role ? scheduler_role->impl_.get() : nullptr)
+        if (auto* other = static_cast<RunningControlRole*>(scheduler_role.get()))
             other->loop.post([other] { other->start_elections(); });
     }
 
@@ -366,13 +372,10 @@ struct ControlRole::Impl {
     bool closing = false;
 };
 
-ControlRole::ControlRole(std::unique_ptr<Impl> impl) : impl_(std::move(impl)) {}
-ControlRole::~ControlRole() {
-    stop();
-}
+}  // namespace
 
 base::Status ControlRole::check(const Config& config) {
-    const Impl unstarted(config, {});
+    const RunningControlRole unstarted(config, {});
     TRY_VOID(unstarted.manager_options());
     TRY_VOID(unstarted.scheduler_configuration());
     return {};
@@ -381,7 +384,8 @@ base::Status ControlRole::check(const Config& config) {
 base::Result<std::unique_ptr<ControlRole>> ControlRole::start(const Config& config, Parts parts,
                                                               Member member) {
     const bool is_scheduler = parts.scheduler && !parts.controllers;
-    auto impl = std::make_unique<Impl>(config, member, is_scheduler ? "scheduler" : "control");
+    auto impl =
+        std::make_unique<RunningControlRole>(config, member, is_scheduler ? "scheduler" : "control");
     if (member.api != nullptr && parts.controllers && std::exchange(parts.scheduler, false)) {
         TRY(impl->scheduler_role, start(config, {.scheduler = true}, member));
     }
@@ -389,16 +393,8 @@ base::Result<std::unique_ptr<ControlRole>> ControlRole::start(const Config& conf
     base::Status opened;
     impl->loop.run_and_wait([&] { opened = impl->open(parts); });
     impl->started = true;
-    std::unique_ptr<ControlRole> role(new ControlRole(std::move(impl)));
     if (!opened) return opened.error();
-    return role;
-}
-
-void ControlRole::stop() {
-    if (!std::exchange(impl_->started, false)) return;
-    base::run_on(impl_->loop, [this] { return impl_->close(); });
-    impl_->loop.stop();
-    impl_->loop.join();
+    return impl;
 }
 
 }  // namespace tools

@@ -28,13 +28,8 @@ class ControlRole {
                                                             Member member);
     // The errors that start() would return for the controllers' and the scheduler's settings.
     static base::Status check(const Config& config);
-    ~ControlRole();
-    void stop();
-
-  private:
-    struct Impl;
-    explicit ControlRole(std::unique_ptr<Impl> impl);
-    std::unique_ptr<Impl> impl_;
+    virtual ~ControlRole() = default;
+    virtual void stop() = 0;
 };
 
 }  // namespace tools

@@ -170,7 +170,7 @@ base::Result<std::unique_ptr<tools::RoleSupervisor>> supervise_roles(const tools
          .argv = g_command_line,
          .api_ready = [&api] { return api.ready(); },
          .role_access = [&api](const tools::ElectedRole& role) { return api.role_access(role); },
-         .api_client = [&api](const tools::ElectedRole& role) { return api.client(role); },
+         .api_client = [&api](const tools::ElectedRole& role) { return api.client(role, {}); },
          .store_client = [&store](base::Loop& loop) { return store.client(loop); }});
 }
 
@@ -253,20 +253,12 @@ int run_rehearsal(const Config& config, const sigset_t& signals) {
     return 0;
 }
 
-int run_control(const Config& config, const sigset_t& signals, tools::ControlRole::Parts parts) {
+template <tools::ControlRole::Parts parts>
+int run_control(const Config& config, const sigset_t& signals) {
     auto control = tools::ControlRole::start(config, parts, {});
     if (!control) return fail(control.error());
     wait_for_signal(signals);
     return 0;
-}
-int run_controllers(const Config& c, const sigset_t& s) {
-    return run_control(c, s, {.controllers = true});
-}
-int run_scheduler(const Config& c, const sigset_t& s) {
-    return run_control(c, s, {.scheduler = true});
-}
-int run_hollow_nodes(const Config& c, const sigset_t& s) {
-    return run_control(c, s, {.hollow_nodes = true});
 }
 
 // `coxswain __controllers` or `__scheduler`, with the flags of the server that started it.
@@ -311,15 +303,15 @@ const Command kCommands[] = {
     {"controllers",
      "Run only the controllers, against an external API server.",
      tools::subcommand::kControllers,
-     run_controllers},
+     run_control<tools::ControlRole::Parts{.controllers = true}>},
     {"scheduler",
      "Run only the scheduler, against an external API server.",
      tools::subcommand::kScheduler,
-     run_scheduler},
+     run_control<tools::ControlRole::Parts{.scheduler = true}>},
     {"hollow-nodes",
      "Run simulated nodes, which register and report pod status without running containers.",
      tools::subcommand::kHollowNodes,
-     run_hollow_nodes},
+     run_control<tools::ControlRole::Parts{.hollow_nodes = true}>},
 };
 
 constexpr const char* kTranslateHelp =

@@ -51,10 +51,9 @@ std::string own_api_url(const Config& c) {
 }
 
 base::Result<hosts::KeeperOptions> keeper_options(const Config& c) {
-    hosts::KeeperOptions out{host_files(c), {}, c.name, own_hosts(c), own_api_url(c), restart_self};
     TRY_VOID(c.lifetimes.check());
-    out.lifetimes = c.lifetimes;
-    return out;
+    return hosts::KeeperOptions{host_files(c), c.lifetimes,    c.name,
+                                own_hosts(c),  own_api_url(c), restart_self};
 }
 
 // The Keeper's reads are serializable, so a member that is cut off would serve it an old keyring
@@ -76,21 +75,35 @@ base::Awaitable<void> confirm_keyring(std::shared_ptr<kvstore::Client> store,
     }
 }
 
-}  // namespace
+struct RunningHostRole final : HostRole {
+    ~RunningHostRole() override { stop(); }
 
-struct HostRole::Impl {
+    bool has_caught_up() const override { return is_current; }
+
+    void stop() override {
+        if (!std::exchange(started, false)) return;
+        base::run_on(loop, [this] {
+            if (remote) remote->give_up();
+            return tasks.stop();
+        });
+        base::run_on(loop, [this] { return keeper->stop(); });
+        loop.run_and_wait([this] {
+            keeper.reset();
+            remote.reset();
+        });
+        loop.stop();
+        loop.join();
+    }
+
     base::Loop loop{"keys"};
     std::unique_ptr<hosts::Keeper> keeper;
     base::TaskGroup tasks{loop};
     std::shared_ptr<kvstore::Client> remote;  // unless the datastore is in this process
-    std::atomic<bool> has_caught_up{false};
+    std::atomic<bool> is_current{false};
     bool started = false;
 };
 
-HostRole::HostRole(std::unique_ptr<Impl> impl) : impl_(std::move(impl)) {}
-HostRole::~HostRole() {
-    stop();
-}
+}  // namespace
 
 base::Status HostRole::prepare(const Config& config) {
     if (config.host_dir.empty()) return {};
@@ -103,7 +116,7 @@ base::Status HostRole::prepare(const Config& config) {
 base::Result<std::unique_ptr<HostRole>> HostRole::start(const Config& config, StoreRole* store) {
     TRY(auto options, keeper_options(config));
     TRY(const auto remote, remote_store_options(config));
-    auto impl = std::make_unique<Impl>();
+    auto impl = std::make_unique<RunningHostRole>();
     impl->loop.start();
     base::Status tunnel;
     impl->loop.run_and_wait([&] {
@@ -112,7 +125,7 @@ base::Result<std::unique_ptr<HostRole>> HostRole::start(const Config& config, St
         if (store == nullptr) {
             impl->remote = kvstore::make_remote_client(impl->loop, remote);
             impl->tasks.spawn("keyring", confirm_keyring(impl->remote, options, &impl->tasks,
-                                                         &impl->has_caught_up));
+                                                         &impl->is_current));
         }
         impl->keeper = std::make_unique<hosts::Keeper>(
             impl->loop, store != nullptr ? store->client(impl->loop) : impl->remote,
@@ -127,26 +140,7 @@ base::Result<std::unique_ptr<HostRole>> HostRole::start(const Config& config, St
     if (!tunnel)
         LOG_ERROR("main", "cannot reach webhooks through kubelets: {}", tunnel.error().message);
     impl->started = true;
-    return std::unique_ptr<HostRole>(new HostRole(std::move(impl)));
-}
-
-bool HostRole::has_caught_up() const {
-    return impl_->has_caught_up;
-}
-
-void HostRole::stop() {
-    if (!std::exchange(impl_->started, false)) return;
-    base::run_on(impl_->loop, [this] {
-        if (impl_->remote) impl_->remote->give_up();
-        return impl_->tasks.stop();
-    });
-    base::run_on(impl_->loop, [this] { return impl_->keeper->stop(); });
-    impl_->loop.run_and_wait([this] {
-        impl_->keeper.reset();
-        impl_->remote.reset();
-    });
-    impl_->loop.stop();
-    impl_->loop.join();
+    return impl;
 }
 
 }  // namespace tools

@@ -16,16 +16,11 @@ class HostRole {
     static base::Status prepare(const Config& config);
     // `store` is this process's, and outlives it, or is null for the one at --store.
     static base::Result<std::unique_ptr<HostRole>> start(const Config& config, StoreRole* store);
-    ~HostRole();
+    virtual ~HostRole() = default;
     // Only with the datastore at --store: whether the files have caught up with its keyring once,
     // and so have every revocation from before this process started.
-    bool has_caught_up() const;
-    void stop();
-
-  private:
-    struct Impl;
-    explicit HostRole(std::unique_ptr<Impl> impl);
-    std::unique_ptr<Impl> impl_;
+    virtual bool has_caught_up() const = 0;
+    virtual void stop() = 0;
 };
 
 }  // namespace tools

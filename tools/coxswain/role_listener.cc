@@ -25,10 +25,6 @@ std::string role_token(const RoleAccess& access, std::string_view account) {
     return access.secret + std::string(account);
 }
 
-apiserver::User role_user(const ElectedRole& role, std::string_view account) {
-    return apiserver::component_user(role.component, account);
-}
-
 RoleListener::RoleListener(apiserver::Worker& server, std::shared_ptr<kvstore::Client> store,
                            const RoleListener* sequencer)
     : server_(server),
@@ -55,9 +51,10 @@ RoleAccess RoleListener::access(const ElectedRole& role) const {
 
 std::optional<apiserver::User> RoleListener::authenticate(std::string_view token) const {
     if (begins_with_secret(token, controllers_secret_))
-        return role_user(kControllersRole, token.substr(kRoleSecretChars));
+        return apiserver::component_user(kControllersRole.component,
+                                         token.substr(kRoleSecretChars));
     if (begins_with_secret(token, scheduler_secret_) && token.size() == kRoleSecretChars)
-        return role_user(kSchedulerRole, "");
+        return apiserver::component_user(kSchedulerRole.component, "");
     return std::nullopt;
 }
 

@@ -18,8 +18,6 @@ inline constexpr std::string_view kMemberGonePath = "/coxswain/v1/gone/";
 // The bearer token of a role, or with `account` that of a service account in kube-system, which
 // only the controllers may use.
 std::string role_token(const RoleAccess& access, std::string_view account);
-// The user that such a token stands for.
-apiserver::User role_user(const ElectedRole& role, std::string_view account);
 
 class RoleListener {
   public:

@@ -8,7 +8,6 @@
 #include <utility>
 
 #include "base/blocking.h"
-#include "base/bytes.h"
 #include "base/file.h"
 #include "base/log.h"
 #include "base/metrics.h"
@@ -149,10 +148,47 @@ struct ParsedSettings {
     }
 };
 
-}  // namespace
+struct RunningStoreRole final : StoreRole {
+    RunningStoreRole(const Config& c, Identity i)
+        : config(c), identity(std::move(i)), loop("store") {}
+    ~RunningStoreRole() override { stop(); }
 
-struct StoreRole::Impl {
-    Impl(const Config& c, Identity i) : config(c), identity(std::move(i)), loop("store") {}
+    std::shared_ptr<kvstore::Client> client(base::Loop& home) override {
+        if (etcd) return kvstore::make_remote_client(home, *etcd);
+        return kvstore::make_local_client(home, loop, *node);
+    }
+
+    base::Task<etcdserverpb::MemberListResponse> members() override {
+        using List = base::Result<etcdserverpb::MemberListResponse>;
+        if (etcd) co_return base::unavailable("this node still serves from etcd");
+        auto start = [this](base::UniqueFunction<void(List)> resolve) {
+            loop.post([this, done = std::move(resolve)]() mutable {
+                node->member_list(false, std::move(done));
+            });
+        };
+        co_return co_await base::suspend<List>(std::move(start));
+    }
+
+    void on_removed(std::function<void()> f) override {
+        if (!started) return;
+        loop.run_and_wait([&] {
+            when_removed = std::move(f);
+            if (is_removed) when_removed();
+        });
+    }
+
+    NodeAgent* agent() override { return node_agent.get(); }
+
+    void leave() override {
+        if (started) loop.run_and_wait([&] { node->leave(); });
+    }
+
+    void stop() override {
+        if (!std::exchange(started, false)) return;
+        base::run_on(loop, [this] { return close(); });
+        loop.stop();
+        loop.join();
+    }
 
     base::Status open() {
         TRY(ParsedSettings settings, ParsedSettings::from(config));
@@ -252,7 +288,7 @@ struct StoreRole::Impl {
         LOG_ERROR("store", "this member was removed from the cluster and is shutting down");
         if (const auto marked = mark_removed(config.store.data_dir, identity); !marked)
             LOG_ERROR("store", "cannot record the removal: {}", marked.error().message);
-        if (on_removed) on_removed();
+        if (when_removed) when_removed();
     }
 
     std::size_t max_request_bytes() const {
@@ -287,8 +323,8 @@ struct StoreRole::Impl {
         for (const auto& where : config.store.listen_client) {
             net::ServerHandlers others;
             others.on_exchange = [this](std::shared_ptr<net::Exchange> exchange) {
-                if (agent && exchange->target().starts_with(kNodePath))
-                    return agent->serve(std::move(exchange));
+                if (node_agent && exchange->target().starts_with(kNodePath))
+                    return node_agent->serve(std::move(exchange));
                 if (exchange->request().path() == api::kProcessStatusPath)
                     return serve_status(std::move(exchange));
                 if (kvstore::JsonGateway::serves(exchange->request().path()))
@@ -335,7 +371,7 @@ struct StoreRole::Impl {
                                             [this] { return uploader ? uploader->error() : ""; },
                                             kvstore::make_local_client(loop, loop, *node)});
         if (made)
-            agent = std::move(*made);
+            node_agent = std::move(*made);
         else
             LOG_WARN("config", "coxctl cannot manage this node: {}", made.error().message);
     }
@@ -446,7 +482,7 @@ struct StoreRole::Impl {
         membership.reset();
         if (node) node->state_guard().release();
         if (leader_calls) leader_calls->stop_waiting();
-        if (agent) co_await agent->stop();
+        if (node_agent) co_await node_agent->stop();
         for (const auto& server : servers)
             co_await server->stop(kDrain);
         if (leader_calls) leader_calls->hang_up();
@@ -459,7 +495,7 @@ struct StoreRole::Impl {
         // The next start need not apply so much again.
         if (machine) (void)machine->database().sync();
         servers.clear();
-        agent.reset();
+        node_agent.reset();
         uploader.reset();
         gateway.reset();
         service.reset();
@@ -487,20 +523,17 @@ struct StoreRole::Impl {
     std::optional<SelfRepair> repair;
     std::optional<base::Timer> snapshots;
     std::unique_ptr<SnapshotUploader> uploader;
-    std::unique_ptr<NodeAgent> agent;
+    std::unique_ptr<NodeAgent> node_agent;
     std::stop_source stopping;
     Times times;
     std::optional<Clock::time_point> next_snapshot;
-    std::function<void()> on_removed;
+    std::function<void()> when_removed;
     bool is_removed = false;
     std::optional<kvstore::RemoteClientOptions> etcd;  // if set, nothing else is started
     bool started = false;
 };
 
-StoreRole::StoreRole(std::unique_ptr<Impl> impl) : impl_(std::move(impl)) {}
-StoreRole::~StoreRole() {
-    stop();
-}
+}  // namespace
 
 base::Status StoreRole::check(const Config& config) {
     TRY_VOID(ParsedSettings::from(config));
@@ -514,9 +547,9 @@ base::Status StoreRole::check(const Config& config) {
 base::Result<std::unique_ptr<StoreRole>> StoreRole::start(const Config& config) {
     if (!config.store.etcd_server.empty()) {
         TRY(const auto endpoint, net::Endpoint::parse(config.store.etcd_server));
-        auto impl = std::make_unique<Impl>(config, Identity());
+        auto impl = std::make_unique<RunningStoreRole>(config, Identity());
         impl->etcd = kvstore::RemoteClientOptions{{endpoint}, config.store.etcd_tls.client()};
-        return std::unique_ptr<StoreRole>(new StoreRole(std::move(impl)));
+        return impl;
     }
     if (config.store.without_fsync) base::do_without_syncs();
     TRY_VOID(base::make_directories(config.store.data_dir, 0700));
@@ -528,53 +561,13 @@ base::Result<std::unique_ptr<StoreRole>> StoreRole::start(const Config& config) 
                                         .advertise_peer = {advertised_peer(config)}}));
     TRY_VOID(install_committed_restore(config.store.data_dir));
     TRY(Identity identity, find_identity(identity_options(config)));
-    auto impl = std::make_unique<Impl>(config, std::move(identity));
+    auto impl = std::make_unique<RunningStoreRole>(config, std::move(identity));
     impl->loop.start();
     base::Status opened;
     impl->loop.run_and_wait([&] { opened = impl->open(); });
     impl->started = true;
-    std::unique_ptr<StoreRole> role(new StoreRole(std::move(impl)));
     if (!opened) return opened.error();
-    return role;
-}
-
-std::shared_ptr<kvstore::Client> StoreRole::client(base::Loop& home) {
-    if (impl_->etcd) return kvstore::make_remote_client(home, *impl_->etcd);
-    return kvstore::make_local_client(home, impl_->loop, *impl_->node);
-}
-
-base::Task<etcdserverpb::MemberListResponse> StoreRole::members() {
-    using List = base::Result<etcdserverpb::MemberListResponse>;
-    if (impl_->etcd) co_return base::unavailable("this node still serves from etcd");
-    auto start = [this](base::UniqueFunction<void(List)> resolve) {
-        impl_->loop.post([this, done = std::move(resolve)]() mutable {
-            impl_->node->member_list(false, std::move(done));
-        });
-    };
-    co_return co_await base::suspend<List>(std::move(start));
-}
-
-void StoreRole::on_removed(std::function<void()> f) {
-    if (!impl_->started) return;
-    impl_->loop.run_and_wait([&] {
-        impl_->on_removed = std::move(f);
-        if (impl_->is_removed) impl_->on_removed();
-    });
-}
-
-NodeAgent* StoreRole::agent() {
-    return impl_->agent.get();
-}
-
-void StoreRole::leave() {
-    if (impl_->started) impl_->loop.run_and_wait([&] { impl_->node->leave(); });
-}
-
-void StoreRole::stop() {
-    if (!std::exchange(impl_->started, false)) return;
-    base::run_on(impl_->loop, [this] { return impl_->close(); });
-    impl_->loop.stop();
-    impl_->loop.join();
+    return impl;
 }
 
 }  // namespace tools

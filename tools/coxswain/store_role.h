@@ -20,24 +20,19 @@ class StoreRole {
     static base::Result<std::unique_ptr<StoreRole>> start(const Config& config);
     // The errors that start() would return for the TLS files of its ports.
     static base::Status check(const Config& config);
-    ~StoreRole();
+    virtual ~StoreRole() = default;
     // For use on `home`. The role outlives it.
-    std::shared_ptr<kvstore::Client> client(base::Loop& home);
+    virtual std::shared_ptr<kvstore::Client> client(base::Loop& home) = 0;
     // As this member knows them. For any loop.
-    base::Task<etcdserverpb::MemberListResponse> members();
+    virtual base::Task<etcdserverpb::MemberListResponse> members() = 0;
     // Called once, on the store's loop, when this member's removal has committed, even if that
     // was before this call.
-    void on_removed(std::function<void()> f);
+    virtual void on_removed(std::function<void()> f) = 0;
     // Null unless coxctl manages this node. Valid until stop().
-    NodeAgent* agent();
+    virtual NodeAgent* agent() = 0;
     // Its health checks send clients elsewhere from here on; requests are served as before.
-    void leave();
-    void stop();
-
-  private:
-    struct Impl;
-    explicit StoreRole(std::unique_ptr<Impl> impl);
-    std::unique_ptr<Impl> impl_;
+    virtual void leave() = 0;
+    virtual void stop() = 0;
 };
 
 }  // namespace tools

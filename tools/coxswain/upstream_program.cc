@@ -13,6 +13,7 @@
 #include "base/file.h"
 #include "base/log.h"
 #include "client/diagnostics/pages.h"
+#include "hosts/node/host_api.h"
 #include "hosts/upstream_flags/program.h"
 #include "kvstore/node.h"
 #include "net/pki.h"
@@ -86,18 +87,15 @@ base::Status complete_kube_scheduler(Config* c) {
     const auto settings = api::parse_yaml(text);
     if (!settings) return settings.error().with_context(file);
     const auto read = [&](std::string_view pointer, std::string* out) {
-        boost::system::error_code ec;
-        const auto* value = settings->find_pointer(pointer, ec);
-        if (value != nullptr && value->is_string() && *value != "") *out = value->get_string();
+        if (std::string value = string_at(*settings, pointer); !value.empty()) *out = value;
     };
     read("/clientConnection/kubeconfig", &c->kubeconfig);
     // Leader election is always on. A second scheduler that turns it off must not take the Lease of
     // the default one.
     std::string& lease = c->election.scheduler_lease;
     read("/leaderElection/resourceName", &lease);
-    boost::system::error_code ec;
-    const auto* elects = settings->find_pointer("/leaderElection/leaderElect", ec);
-    if (elects == nullptr || *elects != false || lease != "kube-scheduler") return {};
+    if (value_at(*settings, "/leaderElection/leaderElect") != false || lease != "kube-scheduler")
+        return {};
     const auto parsed = scheduler::read_configuration(text);
     if (!parsed) return parsed.error().with_context(file);
     const auto is_default = [](const auto& one) { return one.name == "default-scheduler"; };
