@@ -4,7 +4,6 @@
 #include <filesystem>
 
 #include "base/bytes.h"
-#include "base/duration.h"
 #include "base/file.h"
 #include "base/random.h"
 #include "hosts/keys/api_names.h"
@@ -19,15 +18,13 @@ namespace {
 
 constexpr unsigned kSecret = 0600;
 
-void add(std::vector<std::string>* list, const std::string& text) {
-    if (std::find(list->begin(), list->end(), text) == list->end()) list->push_back(text);
-}
-
 // A malformed SAN would make Go clients reject the certificate.
 void add_host(net::CertificateSpec* spec, const std::string& host) {
     if (!parse_api_name(host)) return;
     const std::string ip = canonical_ip(host);
-    add(ip.empty() ? &spec->dns_names : &spec->ip_addresses, ip.empty() ? host : ip);
+    const std::string& name = ip.empty() ? host : ip;
+    auto& names = ip.empty() ? spec->dns_names : spec->ip_addresses;
+    if (std::ranges::count(names, name) == 0) names.push_back(name);
 }
 
 constexpr const char* kServingFile = "apiserver.pem";

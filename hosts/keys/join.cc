@@ -1,44 +1,35 @@
 #include "hosts/keys/join.h"
 
 #include <algorithm>
-#include <boost/json.hpp>
 
 #include "base/bytes.h"
 #include "base/random.h"
 #include "base/sha256.h"
+#include "hosts/system/described_json.h"
 
 namespace hosts {
 
-namespace json = boost::json;
+using tools::json_of;
+using tools::tag_invoke;
+
+BOOST_DESCRIBE_STRUCT(AuthorityAnswer, (), (certificates, time))
+BOOST_DESCRIBE_STRUCT(JoinRequest, (), (token, name, addresses, request))
+BOOST_DESCRIBE_STRUCT(JoinAnswer, (), (certificate, cluster_key, keyring, stores))
+BOOST_DESCRIBE_STRUCT(JoinToken::Use, (), (name, key))
+BOOST_DESCRIBE_STRUCT(JoinToken, (), (id, digest, uses, used))
 
 namespace {
 
-json::array to_json(const std::vector<std::string>& list) {
-    return json::array(list.begin(), list.end());
-}
-
-std::string text_of(const json::value& object, const char* key) {
-    return std::string(object.at(key).as_string());
-}
-
-std::vector<std::string> list_of(const json::value& object, const char* key) {
-    std::vector<std::string> out;
-    for (const auto& item : object.at(key).as_array())
-        out.emplace_back(item.as_string());
-    return out;
-}
-
-// What `read` makes of the JSON; it may throw.
-template <class T, class Read>
-base::Result<T> decode(std::string_view text, const char* what, Read read) {
-    try {
-        T out;
-        const json::value root = json::parse(text);
-        read(root, &out);
-        return out;
-    } catch (const std::exception&) {
-        return base::invalid_argument(std::string("malformed ") + what);
-    }
+// Every field of the message is required.
+template <class T>
+base::Result<T> decode(std::string_view text, const std::string& what) {
+    boost::system::error_code ignored;
+    const boost::json::value root = boost::json::parse(text, ignored);
+    const boost::json::value fields = boost::json::value_from(T());
+    const auto is_given = [&](const auto& field) { return root.as_object().contains(field.key()); };
+    auto out = tools::decode_json<T>(root, what);
+    if (out && std::ranges::all_of(fields.as_object(), is_given)) return out;
+    return base::invalid_argument("malformed " + what);
 }
 
 std::string digest_of(std::string_view secret) {
@@ -48,47 +39,31 @@ std::string digest_of(std::string_view secret) {
 }  // namespace
 
 std::string encode(const AuthorityAnswer& a) {
-    return json::serialize(json::object{{"certificates", a.certificates}, {"time", a.time}});
+    return json_of(a);
 }
 
 base::Result<AuthorityAnswer> decode_authority(std::string_view text) {
-    return decode<AuthorityAnswer>(text, "CA response from the control plane",
-                                   [](const json::value& root, AuthorityAnswer* out) {
-                                       out->certificates = text_of(root, "certificates");
-                                       out->time = root.at("time").to_number<std::int64_t>();
-                                   });
+    return decode<AuthorityAnswer>(text, "CA response from the control plane");
 }
 
 std::string encode(const JoinRequest& r) {
-    return json::serialize(json::object{{"token", r.token},
-                                        {"name", r.name},
-                                        {"addresses", to_json(r.addresses)},
-                                        {"request", r.request}});
+    return json_of(r);
 }
 
 base::Result<JoinRequest> decode_join_request(std::string_view text) {
-    return decode<JoinRequest>(text, "join request", [](const json::value& root, JoinRequest* out) {
-        out->token = text_of(root, "token");
-        out->name = text_of(root, "name");
-        out->addresses = list_of(root, "addresses");
-        out->request = text_of(root, "request");
-    });
+    return decode<JoinRequest>(text, "join request");
 }
 
 std::string encode(const JoinAnswer& a) {
-    return json::serialize(json::object{{"certificate", a.certificate},
-                                        {"clusterKey", base::base64_encode(a.cluster_key)},
-                                        {"keyring", base::base64_encode(a.keyring)},
-                                        {"stores", to_json(a.stores)}});
+    return json_of(JoinAnswer{a.certificate, base::base64_encode(a.cluster_key),
+                              base::base64_encode(a.keyring), a.stores});
 }
 
 base::Result<JoinAnswer> decode_join_answer(std::string_view text) {
-    return decode<JoinAnswer>(text, "join response", [](const json::value& root, JoinAnswer* out) {
-        out->certificate = text_of(root, "certificate");
-        out->cluster_key = base::base64_decode(text_of(root, "clusterKey")).value_or("");
-        out->keyring = base::base64_decode(text_of(root, "keyring")).value_or("");
-        out->stores = list_of(root, "stores");
-    });
+    TRY(JoinAnswer out, decode<JoinAnswer>(text, "join response"));
+    out.cluster_key = base::base64_decode(out.cluster_key).value_or("");
+    out.keyring = base::base64_decode(out.keyring).value_or("");
+    return out;
 }
 
 base::Status check_master_name(const std::string& name) {
@@ -111,22 +86,11 @@ NewToken make_token(int uses) {
 }
 
 std::string encode(const JoinToken& t) {
-    json::array used;
-    for (const auto& use : t.used)
-        used.push_back(json::object{{"name", use.name}, {"key", use.key}});
-    return json::serialize(json::object{
-        {"id", t.id}, {"digest", t.digest}, {"uses", t.uses}, {"used", std::move(used)}});
+    return json_of(t);
 }
 
 base::Result<JoinToken> decode_token(std::string_view text) {
-    return decode<JoinToken>(
-        text, "join token record", [](const json::value& root, JoinToken* out) {
-            out->id = text_of(root, "id");
-            out->digest = text_of(root, "digest");
-            out->uses = root.at("uses").to_number<int>();
-            for (const auto& use : root.at("used").as_array())
-                out->used.push_back({text_of(use, "name"), text_of(use, "key")});
-        });
+    return decode<JoinToken>(text, "join token record");
 }
 
 base::Result<std::string> token_id(std::string_view text) {
@@ -142,9 +106,7 @@ base::Status use(JoinToken* token, std::string_view text, JoinToken::Use by) {
     const std::string_view secret = text.substr(std::min(text.find('.') + 1, text.size()));
     if (digest_of(secret) != token->digest)
         return base::Error(base::Code::kPermissionDenied, "invalid join token");
-    const auto known = std::find_if(token->used.begin(), token->used.end(),
-                                    [&](const auto& u) { return u.key == by.key; });
-    if (known != token->used.end()) return {};
+    if (std::ranges::count(token->used, by.key, &JoinToken::Use::key) > 0) return {};
     if (static_cast<int>(token->used.size()) < token->uses) {
         token->used.push_back(std::move(by));
         return {};

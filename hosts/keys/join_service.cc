@@ -1,6 +1,5 @@
 #include "hosts/keys/join_service.h"
 
-#include <algorithm>
 #include <boost/json.hpp>
 
 #include "base/bytes.h"
@@ -36,6 +35,10 @@ int status_of(const base::Error& error) {
         default:
             return 500;
     }
+}
+
+net::Response response_to(const base::Error& error) {
+    return net::Response::of(status_of(error), error.message);
 }
 
 base::Result<std::string> certify_kubelet(const HostFiles& files, net::Exchange& exchange,
@@ -80,14 +83,11 @@ base::Awaitable<void> JoinService::serve(std::shared_ptr<net::Exchange> exchange
     if (method != "POST")
         co_return exchange->respond(net::Response::of(405, "a join request must use POST"));
     auto body = co_await exchange->read_body(kMaxBody);
-    if (!body)
-        co_return exchange->respond(
-            net::Response::of(status_of(body.error()), body.error().message));
+    if (!body) co_return exchange->respond(response_to(body.error()));
     if (target == kServingPath) {
         const auto made = certify_kubelet(options_.files, *exchange, *body);
-        co_return exchange->respond(
-            made ? net::Response::of(200, *made, kJson)
-                 : net::Response::of(status_of(made.error()), made.error().message));
+        co_return exchange->respond(made ? net::Response::of(200, *made, kJson)
+                                         : response_to(made.error()));
     }
     auto answer = co_await join(std::move(*body));
     if (!answer) {
@@ -97,8 +97,7 @@ base::Awaitable<void> JoinService::serve(std::shared_ptr<net::Exchange> exchange
             LOG_WARN("join", "rejected a join request from {}: {}",
                      exchange->request().remote_address, answer.error().message);
         }
-        co_return exchange->respond(
-            net::Response::of(status_of(answer.error()), answer.error().message));
+        co_return exchange->respond(response_to(answer.error()));
     }
     exchange->respond(net::Response::of(200, encode(*answer), kJson));
 }
@@ -112,9 +111,7 @@ base::Task<JoinAnswer> JoinService::join(std::string body) {
     CO_TRY(out.cluster_key, options_.files.cluster_key());
     CO_TRY(out.keyring, options_.files.keyring());
     CO_TRY(const Keyring keyring, open_keyring(out.keyring, out.cluster_key));
-    HostIdentity host;
-    host.name = request.name;
-    host.addresses = request.addresses;
+    const HostIdentity host{request.name, request.addresses};
     CO_TRY(out.certificate,
            issue_for(keyring.masters, master_spec(keyring, host, options_.lifetimes),
                      request.request));

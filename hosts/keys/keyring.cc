@@ -56,17 +56,6 @@ Authorities authorities_of(const json::value& list) {
     return out;
 }
 
-std::vector<std::string> strings_of(const json::value& list) {
-    std::vector<std::string> out;
-    for (const auto& item : list.as_array())
-        out.emplace_back(item.as_string());
-    return out;
-}
-
-json::array to_json(const std::vector<std::string>& list) {
-    return json::array(list.begin(), list.end());
-}
-
 json::object to_json(const SecretKeys& secrets) {
     json::array keys;
     for (const SecretKey& key : secrets.keys)
@@ -219,9 +208,9 @@ base::Result<std::string> seal_keyring(const Keyring& k, std::string_view cluste
         {"frontProxyUser", k.front_proxy_user},
         {"accountPublicKeys", k.account_public_keys},
         {"accounts", k.accounts},
-        {"names", to_json(k.names)},
+        {"names", json::value_from(k.names)},
         {"rollouts", k.rollouts},
-        {"settings", to_json(k.settings)}};
+        {"settings", json::value_from(k.settings)}};
     TRY(const std::string sealed, base::seal(cluster_key, json::serialize(text)));
     return (k.handover.empty() ? "" : std::string(kHandoverPrefix) + k.handover + "\n") + sealed;
 }
@@ -245,8 +234,8 @@ base::Result<Keyring> open_keyring(std::string_view sealed, std::string_view clu
         read_optional_fields(root.as_object(), &out);
         out.users = authorities_of(root.at(user_cas_field(out)));
         out.accounts = root.at("accounts").as_string();
-        out.names = strings_of(root.at("names"));
-        out.settings = strings_of(root.at("settings"));
+        out.names = json::value_to<std::vector<std::string>>(root.at("names"));
+        out.settings = json::value_to<std::vector<std::string>>(root.at("settings"));
         if (!out.masters.empty() && !out.users.empty()) return out;
     } catch (const std::exception& e) {
         return base::data_loss(std::string("cannot parse the keyring: ") + e.what());

@@ -10,6 +10,7 @@
 #include "hosts/keys/join.h"
 #include "hosts/keys/keyring.h"
 #include "hosts/keys/stored_keyring.h"
+#include "kvstore/admin/rpc_table.h"
 
 namespace tools {
 
@@ -28,9 +29,9 @@ constexpr std::int64_t kKeysPerPage = 20'000;
 // Of the largest Secrets, this many fit into one response.
 constexpr std::size_t kSecretsPerPage = 32;
 
-template <class Response, class Request>
-base::Result<Response> call_kv(const SecretsCluster& cluster, const char* path,
-                               const Request& request) {
+template <class Request, class Response = ResponseTo<Request>>
+base::Result<Response> call_kv(const SecretsCluster& cluster, const Request& request) {
+    const char* path = Rpc<Request>::kPath;
     TRY(const std::string bytes, cluster.call(path, request.SerializeAsString()));
     Response response;
     if (!response.ParseFromString(bytes))
@@ -45,7 +46,7 @@ base::Result<pb::RangeResponse> read_range(const SecretsCluster& cluster, std::s
     request.set_range_end(std::move(end));
     request.set_keys_only(keys_only);
     request.set_limit(keys_only ? kKeysPerPage : std::int64_t{kSecretsPerPage});
-    return call_kv<pb::RangeResponse>(cluster, "/etcdserverpb.KV/Range", request);
+    return call_kv(cluster, request);
 }
 
 // Visits each Secret that exists throughout the call. `on_page` gets the number of those visited
@@ -114,7 +115,7 @@ class SecretRotation {
     base::Status store_keyring() {
         TRY(std::string sealed, hosts::seal_keyring(keyring_, cluster_.cluster_key));
         TRY(const auto done,
-            commit(hosts::put_at(revision_, hosts::kKeyringKey, std::move(sealed))));
+            call_kv(cluster_, hosts::put_at(revision_, hosts::kKeyringKey, std::move(sealed))));
         if (!done.succeeded()) return keyring_changed();
         revision_ = done.header().revision();
         return {};
@@ -144,8 +145,7 @@ class SecretRotation {
         TRY(const auto now, read_range(cluster_, std::string(hosts::kKeyringKey)));
         pb::CompactionRequest request;
         request.set_revision(now.header().revision());
-        const auto done =
-            call_kv<pb::CompactionResponse>(cluster_, "/etcdserverpb.KV/Compact", request);
+        const auto done = call_kv(cluster_, request);
         // OutOfRange: it is already compacted that far.
         if (!done && done.error().code != base::Code::kOutOfRange) return done.error();
         cluster_.report(fmt::format("compacted the history to revision {}", request.revision()));
@@ -153,10 +153,6 @@ class SecretRotation {
     }
 
   private:
-    base::Result<pb::TxnResponse> commit(const pb::TxnRequest& txn) {
-        return call_kv<pb::TxnResponse>(cluster_, "/etcdserverpb.KV/Txn", txn);
-    }
-
     // Nullopt if the value stays as it is.
     std::optional<std::string> new_value(const mvccpb::KeyValue& kv) {
         const auto& all = keys().keys;
@@ -183,10 +179,10 @@ class SecretRotation {
     base::Status rewrite(mvccpb::KeyValue kv) {
         while (auto value = new_value(kv)) {
             pb::TxnRequest txn = hosts::put_at(kv.mod_revision(), kv.key(), std::move(*value));
-            *txn.add_compare() = hosts::put_at(revision_, hosts::kKeyringKey, "").compare(0);
+            kvstore::require_revision(hosts::kKeyringKey, revision_, &txn);
             txn.add_failure()->mutable_request_range()->set_key(std::string(hosts::kKeyringKey));
             txn.add_failure()->mutable_request_range()->set_key(kv.key());
-            TRY(const auto done, commit(txn));
+            TRY(const auto done, call_kv(cluster_, txn));
             if (done.succeeded()) break;
             const auto& keyring = done.responses(0).response_range().kvs();
             if (keyring.empty() || keyring[0].mod_revision() != revision_) return keyring_changed();

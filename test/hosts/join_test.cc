@@ -42,6 +42,18 @@ TEST(Join, MessagesComeBackWhole) {
         EXPECT_EQ(decode_join_request(text).error().code, base::Code::kInvalidArgument) << text;
 }
 
+TEST(Join, MessagesKeepTheirReleasedFormat) {
+    EXPECT_EQ(encode(AuthorityAnswer{"pem", 7}), R"({"certificates":"pem","time":7})");
+    EXPECT_EQ(encode(JoinRequest{"a.b", "b", {"h"}, "pem"}),
+              R"({"token":"a.b","name":"b","addresses":["h"],"request":"pem"})");
+    EXPECT_EQ(encode(JoinAnswer{"pem", "key", "ring", {"url"}}),
+              R"({"certificate":"pem","clusterKey":"a2V5","keyring":"cmluZw==","stores":["url"]})");
+    EXPECT_EQ(encode(JoinToken{"a", "d", 2, {{"b", "k"}}}),
+              R"({"id":"a","digest":"d","uses":2,"used":[{"name":"b","key":"k"}]})");
+    EXPECT_TRUE(decode_authority(R"({"certificates":"pem","time":7,"later":1})"));
+    EXPECT_FALSE(decode_authority(R"({"certificates":"pem"})"));
+}
+
 TEST(Join, NamesFitWhereTheyAreWritten) {
     for (const char* name : {"a", "master-1", "node.example"})
         EXPECT_TRUE(check_master_name(name)) << name;
