@@ -13,7 +13,6 @@
 #include "hosts/agent/operations.h"
 #include "hosts/balancer/vip.h"
 #include "hosts/node/config_check.h"
-#include "hosts/settings/settings.h"
 #include "hosts/settings/trial.h"
 #include "hosts/system/temporary_directory.h"
 

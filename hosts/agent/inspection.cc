@@ -1,6 +1,5 @@
 // The agent's operations for `coxctl doctor`.
 
-#include <fmt/chrono.h>
 #include <sys/stat.h>
 
 #include <sys/statvfs.h>
@@ -57,11 +56,11 @@ base::Result<TextByName> comparable_settings(const RunningNode& node) {
         const auto content = base::read_file(comma_separated(values));
         // Keyed, so that a support bundle does not help to guess a token.
         const std::string digest = base::sha256(portable(content.value_or("")) + cluster_key);
-        out[key] = content ? "a file with digest " + base::hex_encode(digest).substr(0, 8)
+        out[key] = content ? kFileWithDigest + base::hex_encode(digest).substr(0, 8)
                            : "an unreadable file";
     }
     const auto api = net::Endpoint::parse(node.values.api.listen_api);
-    out["listen-api"] = api && is_everywhere(api->host) ? "all addresses" : "one address";
+    out["listen-api"] = api && is_everywhere(api->host) ? "all addresses" : kOnOneAddress;
     return out;
 }
 

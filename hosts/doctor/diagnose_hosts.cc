@@ -229,7 +229,7 @@ struct HostChecks : Checks {
                 "Run coxctl config apply --reset-overrides. To keep a manual edit instead, move it "
                 "to overrides.yaml.";
             if (is_per_host(key)) cure = "Edit config.yaml, and run coxctl restart.";
-            if (values.begin()->first.starts_with("a file") && !values.contains("unset"))
+            if (values.begin()->first.starts_with(kFileWithDigest) && !values.contains("unset"))
                 cure = "Copy the right file to all nodes, and run coxctl restart --all.";
             add(kWarning, Check::kSettings, key,
                 fmt::format("The setting {} differs: {}", key, groups_text(values)), cure);

@@ -158,11 +158,14 @@ class Gatherer {
                                     timeout);
     }
 
+    base::Result<std::string> read_with_quorum(const std::string& url, base::Millis timeout) const {
+        return http_get(url + "/readyz/linearizable_read", host_.tls().client(), timeout);
+    }
+
     // A cluster that is down gets no more time for the checks.
     void allow_for_latency() {
         const auto began = std::chrono::steady_clock::now();
-        const auto read = http_get(host_.client_url() + "/readyz/linearizable_read",
-                                   host_.tls().client(), base::Millis(1500));
+        const auto read = read_with_quorum(host_.client_url(), base::Millis(1500));
         const auto took = std::chrono::steady_clock::now() - began;
         prober_.deadline += read ? 20 * took : took;
     }
@@ -195,10 +198,7 @@ class Gatherer {
             round.seek(&m.status, [&] { return status_of(m.node, timeout); });
             if (m.report) round.seek(&m.links, [&] { return links_of(m, timeout); });
             if (m.node.is_learner) continue;
-            round.seek(&m.quorum, [&] {
-                return http_get(m.node.client_url + "/readyz/linearizable_read",
-                                host_.tls().client(), timeout);
-            });
+            round.seek(&m.quorum, [&] { return read_with_quorum(m.node.client_url, timeout); });
             round.seek(&m.ready, [&] {
                 return http_get("https://" + m.api + "/readyz", host_.api_tls(), timeout);
             });
@@ -226,8 +226,7 @@ class Gatherer {
         if (silent.empty() || std::ranges::any_of(members_, has_quorum)) return;
         silent.erase(host_.client_url());
         const auto live = find_live_cluster(host_, silent, prober_.time_left() / 2);
-        if (live && !http_get(host_.client_url() + "/readyz/linearizable_read",
-                              host_.tls().client(), prober_.time_left() / 2))
+        if (live && !read_with_quorum(host_.client_url(), prober_.time_left() / 2))
             facts_.live_cluster = *live;
     }
 
@@ -335,7 +334,7 @@ class Gatherer {
         std::vector<ClusterNode> out;
         for (const MemberFacts& m : members_) {
             if (!keyring || host_.identity(*keyring).api_url == "https://" + m.api) return {};
-            if (m.ready && m.report && m.report->setting("listen-api") == "one address")
+            if (m.ready && m.report && m.report->setting("listen-api") == kOnOneAddress)
                 out.push_back(m.node);
         }
         return out;

@@ -167,7 +167,7 @@ class Rehearsal {
             const std::string type = line.substr(0, line.find(' '));
             if (type == "CustomResourceDefinition" ||
                 (type.find('.') != type.npos && types.insert(type).second))
-                warnings_.push_back(line.starts_with(type + " cannot be checked")
+                warnings_.push_back(line.starts_with(type + kCannotBeChecked)
                                         ? line
                                         : "Coxswain would not create " + line);
         }

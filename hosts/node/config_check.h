@@ -32,6 +32,9 @@ base::Status check_config(const std::string& file, const std::string& data = "")
 // them for `file`, and fails if it cannot read `data`. Any thread.
 base::Status inspect_config(const std::string& file, const std::string& data);
 
+// In a line of validation_errors(), it follows a resource whose objects could not be listed.
+inline constexpr const char* kCannotBeChecked = " cannot be checked";
+
 // A line for each error that `release` would report if a stored object were created again. It asks
 // this node's API server, and fails if an object is unreadable.
 base::Result<std::set<std::string>> validation_errors(const MasterHost& host, api::Release release);

@@ -43,6 +43,10 @@ struct RestoreState {
 };
 BOOST_DESCRIBE_STRUCT(RestoreState, (), (staged, committed))
 
+// Values of NodeReport::settings. They are shown, and other releases compare them.
+inline constexpr const char* kFileWithDigest = "a file with digest ";  // the digest follows
+inline constexpr const char* kOnOneAddress = "one address";            // of listen-api
+
 struct NodeReport {
     std::string process;  // changes with each start
     std::string api;      // its URL

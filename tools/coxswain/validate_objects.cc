@@ -7,7 +7,7 @@
 #include "api/util.h"
 #include "base/blocking.h"
 #include "client/http_client.h"
-#include "hosts/node/master_host.h"
+#include "hosts/node/config_check.h"
 #include "hosts/upstream_flags/translate.h"
 #include "kinds/kind.h"
 #include "schema/conversion/conversion.h"
@@ -70,7 +70,7 @@ base::Task<std::string> validate_all(std::shared_ptr<api::Client> client) {
         const auto lines = co_await validate_resource(client.get(), resource, &custom);
         // A conversion webhook may be down. As a line, that is a problem that --force overrides.
         out += lines ? *lines
-                     : fmt::format("{} cannot be checked for {}: {:?}\n", resource->qualified(),
+                     : fmt::format("{}{} for {}: {:?}\n", resource->qualified(), kCannotBeChecked,
                                    api::emulated_release().text(), lines.error().message);
     }
     co_return out;
