@@ -9,7 +9,6 @@
 #include <sstream>
 #include <utility>
 
-#include "base/duration.h"
 #include "base/bytes.h"
 #include "base/file.h"
 #include "base/sha256.h"
@@ -186,10 +185,6 @@ vrrp_instance kubernetes {{
     }}
 {on_arrival}}}
 )";
-
-}  // namespace
-
-namespace {
 
 std::string server_lines(const HaproxyOptions& options, std::string_view section) {
     std::string out;

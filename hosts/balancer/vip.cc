@@ -1,15 +1,11 @@
 #include "hosts/balancer/vip.h"
 
-#include <absl/cleanup/cleanup.h>
-#include <arpa/inet.h>
-#include <ifaddrs.h>
 #include <sys/stat.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
 #include <csignal>
 #include <filesystem>
-#include <thread>
 
 #include "base/bytes.h"
 #include "base/file.h"
@@ -18,7 +14,6 @@
 #include "hosts/balancer/haproxy.h"
 #include "hosts/keys/api_names.h"
 #include "hosts/node/config_check.h"
-#include "hosts/node/host_store.h"
 #include "hosts/system/http_call.h"
 #include "hosts/system/network_probes.h"
 #include "hosts/system/own_address.h"
@@ -38,22 +33,10 @@ constexpr const char* kDigestUrl = "http://127.0.0.1:6444/digest";
 constexpr const char* kDigestCondition = " if { path /digest }\n";
 constexpr const char* kHeartbeat = "/run/coxswain-vip.heartbeat";
 
-// 4 or 16 bytes, or none.
-std::string ip_bytes(const sockaddr* address) {
-    if (address != nullptr && address->sa_family == AF_INET)
-        return {reinterpret_cast<const char*>(address) + offsetof(sockaddr_in, sin_addr), 4};
-    if (address != nullptr && address->sa_family == AF_INET6)
-        return {reinterpret_cast<const char*>(address) + offsetof(sockaddr_in6, sin6_addr), 16};
-    return "";
-}
-
 // The interface in whose subnet `vip` lies.
 base::Result<std::string> interface_for(const std::string& vip) {
-    ifaddrs* list = nullptr;
-    if (::getifaddrs(&list) != 0) return base::errno_error(errno, "getifaddrs");
-    const absl::Cleanup free_list = [list] { ::freeifaddrs(list); };
-    for (const ifaddrs* one = list; one != nullptr; one = one->ifa_next) {
-        const std::string own = ip_bytes(one->ifa_addr), mask = ip_bytes(one->ifa_netmask);
+    TRY(const auto addresses, interface_addresses());
+    for (const auto& [interface, own, mask, flags] : addresses) {
         bool matches = own != vip && own.size() == vip.size() && mask.size() == vip.size();
         bool is_network = true, is_broadcast = true;
         for (std::size_t i = 0; matches && i < vip.size(); ++i) {
@@ -62,7 +45,7 @@ base::Result<std::string> interface_for(const std::string& vip) {
             is_broadcast = is_broadcast && std::uint8_t(vip[i] | mask[i]) == 0xff;
         }
         if (matches && !is_network && !is_broadcast)
-            return std::string(one->ifa_name, std::strcspn(one->ifa_name, ":"));
+            return interface.substr(0, interface.find(':'));
     }
     return base::invalid_argument(kVipOffLink);
 }
@@ -74,12 +57,8 @@ struct VipSetup {
 };
 
 base::Result<std::string> vip_bytes(const std::string& vip) {
-    const bool is_v6 = vip.find(':') != vip.npos;
-    std::string bytes(is_v6 ? 16 : 4, '\0');
-    if (vip.find('\0') != vip.npos ||
-        ::inet_pton(is_v6 ? AF_INET6 : AF_INET, vip.c_str(), bytes.data()) != 1)
-        return base::invalid_argument("expected an IP address without a prefix length");
-    return bytes;
+    if (std::string bytes = ip_bytes(vip); !bytes.empty()) return bytes;
+    return base::invalid_argument("expected an IP address without a prefix length");
 }
 
 base::Result<VipSetup> vip_setup(const Config& config) {
@@ -225,6 +204,10 @@ base::Status check_vip(const Config& config) {
     if (vip.empty() || config.standby) return {};
     const auto setup = vip_setup(config);
     return setup ? base::Status() : setup.error().with_context("--vip " + vip);
+}
+
+bool is_on_link(const std::string& vip) {
+    return interface_for(ip_bytes(vip)).has_value();
 }
 
 base::Status check_vip_is_free(const std::string& vip) {

@@ -18,6 +18,9 @@ inline constexpr const char* kVipStopped = "coxctl vip is not running";
 // the VIP's subnet, and has the two programs. Any thread.
 base::Status check_vip(const Config& config);
 
+// Whether `vip` is a usable address in one of this host's subnets. Any thread.
+bool is_on_link(const std::string& vip);
+
 // InvalidArgument if a host responds at that address. Needs root.
 base::Status check_vip_is_free(const std::string& vip);
 

@@ -1,5 +1,6 @@
 #include "hosts/balancer/wake_clients.h"
 
+#include <absl/cleanup/cleanup.h>
 #include <arpa/inet.h>
 #include <netinet/tcp.h>
 #include <sys/socket.h>
@@ -10,9 +11,10 @@
 #include <charconv>
 #include <chrono>
 #include <cstring>
-#include <memory>
 #include <optional>
 #include <thread>
+
+#include "hosts/system/own_address.h"
 
 namespace tools {
 
@@ -22,46 +24,14 @@ constexpr int kRounds = 3;
 // Clients answer such packets twice a second at the most.
 constexpr std::chrono::milliseconds kPause{600};
 
-class Socket {
-  public:
-    explicit Socket(int fd) : fd_(fd) {}
-    Socket(const Socket&) = delete;
-    Socket& operator=(const Socket&) = delete;
-    ~Socket() {
-        if (fd_ >= 0) ::close(fd_);
-    }
-    int fd() const { return fd_; }
-
-  private:
-    int fd_;
-};
-
-struct Address {
-    sockaddr_storage storage{};
-    socklen_t size = 0;
-    std::string bytes;  // of the address alone, in the network's order
-    const sockaddr* get() const { return reinterpret_cast<const sockaddr*>(&storage); }
-    int family() const { return storage.ss_family; }
-};
-
-// Without a port, as raw sockets want it.
-std::optional<Address> parse_address(const std::string& host) {
-    Address out;
-    auto& v4 = reinterpret_cast<sockaddr_in&>(out.storage);
-    auto& v6 = reinterpret_cast<sockaddr_in6&>(out.storage);
-    if (::inet_pton(AF_INET, host.c_str(), &v4.sin_addr) == 1) {
-        v4.sin_family = AF_INET;
-        out.size = sizeof v4;
-        out.bytes.assign(reinterpret_cast<const char*>(&v4.sin_addr), sizeof v4.sin_addr);
-        return out;
-    }
-    if (::inet_pton(AF_INET6, host.c_str(), &v6.sin6_addr) == 1) {
-        v6.sin6_family = AF_INET6;
-        out.size = sizeof v6;
-        out.bytes.assign(reinterpret_cast<const char*>(&v6.sin6_addr), sizeof v6.sin6_addr);
-        return out;
-    }
-    return std::nullopt;
+// Without a port, as raw sockets want it. `ip` has 4 or 16 bytes.
+sockaddr_storage raw_address(const std::string& ip) {
+    sockaddr_storage out{};
+    out.ss_family = ip.size() == 4 ? AF_INET : AF_INET6;
+    const auto at =
+        ip.size() == 4 ? offsetof(sockaddr_in, sin_addr) : offsetof(sockaddr_in6, sin6_addr);
+    ip.copy(reinterpret_cast<char*>(&out) + at, ip.size());
+    return out;
 }
 
 // RFC 1071, of an even number of bytes.
@@ -81,15 +51,16 @@ base::Result<std::string> ask_haproxy(const std::string& path, std::string_view 
     if (path.size() >= sizeof address.sun_path)
         return base::invalid_argument(path + ": the socket path is too long");
     std::memcpy(address.sun_path, path.c_str(), path.size());
-    const Socket s(::socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0));
-    if (::connect(s.fd(), reinterpret_cast<const sockaddr*>(&address), sizeof address) != 0)
+    const int fd = ::socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
+    const absl::Cleanup close = [fd] { ::close(fd); };
+    if (::connect(fd, reinterpret_cast<const sockaddr*>(&address), sizeof address) != 0)
         return base::errno_error(errno, "HAProxy's socket " + path);
-    if (::send(s.fd(), command.data(), command.size(), MSG_NOSIGNAL) < 0)
+    if (::send(fd, command.data(), command.size(), MSG_NOSIGNAL) < 0)
         return base::errno_error(errno, path);
     std::string out;
     std::array<char, 1 << 16> buffer;
     for (;;) {
-        const auto n = ::recv(s.fd(), buffer.data(), buffer.size(), 0);
+        const auto n = ::recv(fd, buffer.data(), buffer.size(), 0);
         if (n < 0) return base::errno_error(errno, path);
         if (n == 0) return out;
         out.append(buffer.data(), static_cast<std::size_t>(n));
@@ -115,16 +86,18 @@ std::optional<ClientConnection> parse_key(std::string_view key) {
 }
 
 base::Status send_from(const ClientConnection& connection) {
-    const auto from = parse_address(connection.address.host);
-    const auto to = parse_address(connection.client.host);
     const std::string segment = waking_segment(connection);
     if (segment.empty()) return {};
-    const Socket s(::socket(from->family(), SOCK_RAW | SOCK_CLOEXEC, IPPROTO_TCP));
-    if (s.fd() < 0) return base::errno_error(errno, "open a raw socket");
-    if (::bind(s.fd(), from->get(), from->size) != 0)
+    const sockaddr_storage from = raw_address(ip_bytes(connection.address.host));
+    const sockaddr_storage to = raw_address(ip_bytes(connection.client.host));
+    const int fd = ::socket(from.ss_family, SOCK_RAW | SOCK_CLOEXEC, IPPROTO_TCP);
+    const absl::Cleanup close = [fd] { ::close(fd); };
+    if (fd < 0) return base::errno_error(errno, "open a raw socket");
+    if (::bind(fd, reinterpret_cast<const sockaddr*>(&from), sizeof from) != 0)
         return base::errno_error(errno, connection.address.host);
     // One that cannot be reached at the moment is no reason to leave out the others.
-    (void)::sendto(s.fd(), segment.data(), segment.size(), 0, to->get(), to->size);
+    (void)::sendto(fd, segment.data(), segment.size(), 0, reinterpret_cast<const sockaddr*>(&to),
+                   sizeof to);
     return {};
 }
 
@@ -147,9 +120,9 @@ std::vector<ClientConnection> others_connections(std::string_view table) {
 }
 
 std::string waking_segment(const ClientConnection& connection) {
-    const auto from = parse_address(connection.address.host);
-    const auto to = parse_address(connection.client.host);
-    if (!from || !to || from->family() != to->family()) return {};
+    const std::string from = ip_bytes(connection.address.host);
+    const std::string to = ip_bytes(connection.client.host);
+    if (from.empty() || from.size() != to.size()) return {};
     tcphdr header{};
     header.source = htons(connection.address.port);
     header.dest = htons(connection.client.port);
@@ -157,7 +130,7 @@ std::string waking_segment(const ClientConnection& connection) {
     header.ack = 1;
     std::string out(reinterpret_cast<const char*>(&header), sizeof header);
     const std::string length_and_protocol{0, static_cast<char>(sizeof header), 0, IPPROTO_TCP};
-    header.check = htons(checksum(from->bytes + to->bytes + length_and_protocol + out));
+    header.check = htons(checksum(from + to + length_and_protocol + out));
     std::memcpy(out.data(), &header, sizeof header);
     return out;
 }

@@ -12,6 +12,7 @@
 #include "hosts/node/host_api.h"
 #include "hosts/node/host_store.h"
 #include "hosts/settings/config_lines.h"
+#include "hosts/system/network_probes.h"
 #include "hosts/system/progress.h"
 #include "hosts/system/retry.h"
 #include "kvstore/admin/snapshots.h"
@@ -29,9 +30,12 @@ class PortCheck {
   public:
     // The kernel completes the connections, so nothing needs to accept them.
     base::Status listen(const std::string& url) {
-        TRY(const auto endpoint, resolve(url));
+        TRY(const auto parsed, net::Endpoint::parse(url));
+        boost::system::error_code ec;
+        const auto address = boost::asio::ip::make_address(parsed.host, ec);
+        if (ec) return base::invalid_argument(url + " has no IP address");
         try {
-            listeners_.emplace_back(context_, endpoint);
+            listeners_.emplace_back(context_, boost::asio::ip::tcp::endpoint(address, parsed.port));
         } catch (const std::exception& e) {
             return base::unavailable("cannot listen on " + url + ": " + e.what());
         }
@@ -39,26 +43,13 @@ class PortCheck {
     }
 
     static base::Status connect(const std::string& url) {
-        TRY(const auto endpoint, resolve(url));
-        boost::system::error_code result = boost::asio::error::timed_out;
-        boost::asio::io_context context;
-        boost::asio::ip::tcp::socket socket(context);
-        socket.async_connect(endpoint, [&result](const auto& ec) { result = ec; });
-        context.run_for(base::Millis(5000));
-        if (!result) return {};
-        return base::unavailable("cannot connect to " + url + " (" + result.message() +
+        const std::string state = probe_ports({url}, base::Millis(5000)).at(url);
+        if (is_reachable(state)) return {};
+        return base::unavailable("cannot connect to " + url + " (" + state +
                                  "); open this port between the control-plane nodes");
     }
 
   private:
-    static base::Result<boost::asio::ip::tcp::endpoint> resolve(const std::string& url) {
-        TRY(const auto parsed, net::Endpoint::parse(url));
-        boost::system::error_code ec;
-        const auto address = boost::asio::ip::make_address(parsed.host, ec);
-        if (ec) return base::invalid_argument(url + " has no IP address");
-        return boost::asio::ip::tcp::endpoint(address, parsed.port);
-    }
-
     boost::asio::io_context context_;
     std::vector<boost::asio::ip::tcp::acceptor> listeners_;
 };

@@ -10,7 +10,6 @@
 #include "base/file.h"
 #include "base/jws.h"
 #include "client/kubeconfig.h"
-#include "hosts/keys/api_names.h"
 #include "hosts/keys/host_files.h"
 #include "hosts/node/node_call.h"
 #include "hosts/system/own_address.h"

@@ -5,7 +5,6 @@
 
 #include "api/codec/quote.h"
 #include "hosts/coordination/fence.h"
-#include "hosts/node/host_api.h"
 #include "hosts/settings/settings.h"
 #include "hosts/system/own_address.h"
 #include "hosts/system/progress.h"

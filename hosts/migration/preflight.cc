@@ -8,7 +8,6 @@
 #include "hosts/keys/join.h"
 #include "hosts/migration/migrating_node.h"
 #include "hosts/node/config_check.h"
-#include "hosts/node/host_api.h"
 #include "hosts/node/host_store.h"
 #include "hosts/system/progress.h"
 

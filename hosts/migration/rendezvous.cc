@@ -90,7 +90,7 @@ base::Result<Rendezvous::Places> Rendezvous::poll(bool is_ready, std::string* mi
         if (kv.value().empty() || (is_ready && !kv.value().starts_with("ready ")))
             is_complete = false;
         lines += kv.value();
-        *txn.add_compare() = hosts::put_at(kv.mod_revision(), kv.key(), "").compare(0);
+        kvstore::require_revision(kv.key(), kv.mod_revision(), &txn);
     }
     if (is_complete && is_ready) {
         TRY(is_complete, commit_txn(member_, txn));
@@ -149,7 +149,7 @@ base::Result<bool> Rendezvous::withdraw() const {
     TRY(const Places decided, decision());
     if (!decided.empty()) return false;
     pb::TxnRequest txn = deletion_of_prefix(prefix_ + id_ + "/");
-    *txn.add_compare() = hosts::put_at(0, prefix_ + "decision", "").compare(0);
+    kvstore::require_revision(prefix_ + "decision", 0, &txn);
     return commit_txn(member_, txn);
 }
 

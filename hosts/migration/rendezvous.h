@@ -32,7 +32,6 @@ class Rendezvous {
     // `member` is this node's own member, and outlives the result.
     static base::Result<Rendezvous> open(StoreSession& member, std::string command);
 
-    const std::string& id() const { return id_; }
     // Empty while there is none.
     base::Result<Places> decision() const;
     // Waits without a deadline until the command runs on all nodes.

@@ -4,7 +4,6 @@
 
 #include <filesystem>
 
-#include "base/file.h"
 #include "base/program.h"
 #include "base/random.h"
 #include "base/seal.h"

@@ -53,10 +53,8 @@ constexpr const char* kOwnFiles[] = {
 
 // The data directory may be a mount point.
 std::vector<fs::path> data_entries(const std::string& directory) {
-    std::vector<fs::path> out;
-    std::error_code ec;
-    for (const auto& entry : fs::directory_iterator(directory, ec))
-        if (entry.path().filename() != "lost+found") out.push_back(entry.path());
+    std::vector<fs::path> out = entries_of(directory);
+    std::erase(out, fs::path(directory) / "lost+found");
     return out;
 }
 

@@ -14,6 +14,7 @@
 #include "base/file.h"
 #include "base/loop.h"
 #include "hosts/system/progress.h"
+#include "hosts/system/remove_tree.h"
 
 namespace tools {
 
@@ -23,12 +24,7 @@ constexpr base::Millis kStopPatience{15'000};
 
 // The /proc directory of each of the process's threads.
 std::vector<std::filesystem::path> threads_of(int pid) {
-    std::vector<std::filesystem::path> out;
-    std::error_code ec;
-    for (std::filesystem::directory_iterator it("/proc/" + std::to_string(pid) + "/task", ec);
-         it != end(it); it.increment(ec))
-        out.push_back(it->path());
-    return out;
+    return entries_of("/proc/" + std::to_string(pid) + "/task");
 }
 
 // When the process started, in clock ticks since boot. Empty if it has ended, even if nobody has

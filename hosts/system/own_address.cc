@@ -33,45 +33,26 @@ std::string default_interface() {
     return {};
 }
 
-struct Address {
-    std::string text;
-    std::string interface;
-    bool is_v4 = false;
-    bool is_local = false;  // of no use to other hosts
-};
+// 4 or 16 bytes, or none.
+std::string bytes_of_address(const sockaddr* address) {
+    if (address != nullptr && address->sa_family == AF_INET)
+        return {reinterpret_cast<const char*>(address) + offsetof(sockaddr_in, sin_addr), 4};
+    if (address != nullptr && address->sa_family == AF_INET6)
+        return {reinterpret_cast<const char*>(address) + offsetof(sockaddr_in6, sin6_addr), 16};
+    return "";
+}
 
 // Of all interfaces that are up.
-std::vector<Address> addresses() {
-    std::vector<Address> out;
-    ifaddrs* list = nullptr;
-    if (::getifaddrs(&list) != 0) return out;
-    const std::unique_ptr<ifaddrs, void (*)(ifaddrs*)> owner(list, ::freeifaddrs);
-    for (const ifaddrs* i = list; i != nullptr; i = i->ifa_next) {
-        if (i->ifa_addr == nullptr || (i->ifa_flags & IFF_UP) == 0) continue;
-        const int family = i->ifa_addr->sa_family;
-        Address a;
-        a.interface = i->ifa_name;
-        a.is_v4 = family == AF_INET;
-        a.is_local = (i->ifa_flags & IFF_LOOPBACK) != 0;
-        const void* bytes = nullptr;
-        if (family == AF_INET) bytes = &reinterpret_cast<sockaddr_in*>(i->ifa_addr)->sin_addr;
-        if (family == AF_INET6) {
-            const auto& v6 = reinterpret_cast<sockaddr_in6*>(i->ifa_addr)->sin6_addr;
-            a.is_local = a.is_local || IN6_IS_ADDR_LINKLOCAL(&v6);
-            bytes = &v6;
-        }
-        char text[INET6_ADDRSTRLEN];
-        if (bytes == nullptr || inet_ntop(family, bytes, text, sizeof text) == nullptr) continue;
-        a.text = text;
-        out.push_back(std::move(a));
-    }
+std::vector<InterfaceAddress> addresses() {
+    auto out = interface_addresses().value_or(std::vector<InterfaceAddress>());
+    std::erase_if(out, [](const InterfaceAddress& a) { return (a.flags & IFF_UP) == 0; });
     return out;
 }
 
-bool is_ip(const std::string& host) {
-    unsigned char scratch[16];
-    return inet_pton(AF_INET, host.c_str(), scratch) == 1 ||
-           inet_pton(AF_INET6, host.c_str(), scratch) == 1;
+std::string ip_text(const std::string& bytes) {
+    char text[INET6_ADDRSTRLEN] = {};
+    ::inet_ntop(bytes.size() == 4 ? AF_INET : AF_INET6, bytes.data(), text, sizeof text);
+    return text;
 }
 
 // Of a host and port; null when the name is not known.
@@ -82,9 +63,7 @@ Found look_up(const std::string& host, std::uint16_t port) {
     addrinfo* list = nullptr;
     if (::getaddrinfo(host.c_str(), std::to_string(port).c_str(), &hints, &list) != 0)
         list = nullptr;
-    return {list, [](addrinfo* a) {
-                if (a != nullptr) ::freeaddrinfo(a);
-            }};
+    return {list, ::freeaddrinfo};
 }
 
 std::string text_of(const sockaddr* address, socklen_t size) {
@@ -94,6 +73,24 @@ std::string text_of(const sockaddr* address, socklen_t size) {
 }
 
 }  // namespace
+
+base::Result<std::vector<InterfaceAddress>> interface_addresses() {
+    ifaddrs* list = nullptr;
+    if (::getifaddrs(&list) != 0) return base::errno_error(errno, "getifaddrs");
+    std::vector<InterfaceAddress> out;
+    for (const ifaddrs* i = list; i != nullptr; i = i->ifa_next)
+        if (const std::string ip = bytes_of_address(i->ifa_addr); !ip.empty())
+            out.push_back({i->ifa_name, ip, bytes_of_address(i->ifa_netmask), i->ifa_flags});
+    ::freeifaddrs(list);
+    return out;
+}
+
+std::string ip_bytes(const std::string& text) {
+    const bool is_v6 = text.find(':') != text.npos;
+    std::string bytes(is_v6 ? 16 : 4, '\0');
+    const bool is_valid = ::inet_pton(is_v6 ? AF_INET6 : AF_INET, text.c_str(), bytes.data()) == 1;
+    return is_valid && text.find('\0') == text.npos ? bytes : "";
+}
 
 std::optional<std::string> address_towards(const std::string& url) {
     const auto endpoint = net::Endpoint::parse(url);
@@ -114,7 +111,7 @@ std::optional<std::string> address_towards(const std::string& url) {
 }
 
 std::string listen_address(const std::string& host) {
-    if (is_ip(host)) return host;
+    if (!ip_bytes(host).empty()) return host;
     const Found there = look_up(host, 0);
     return there && there->ai_family == AF_INET6 ? "::" : "0.0.0.0";
 }
@@ -136,20 +133,21 @@ bool is_everywhere(const std::string& host) {
 }
 
 bool may_be_own(const std::string& host) {
-    if (!is_ip(host) || host.starts_with("127.") || is_everywhere(host)) return true;
-    const auto all = addresses();
-    return std::ranges::any_of(all, [&](const Address& a) { return a.text == host; });
+    if (ip_bytes(host).empty() || host.starts_with("127.") || is_everywhere(host)) return true;
+    return std::ranges::any_of(addresses(), [&](const auto& a) { return ip_text(a.ip) == host; });
 }
 
 std::optional<std::string> own_address() {
     const std::string preferred = default_interface();
     std::optional<std::string> best;
     int best_rank = 0;
-    for (const Address& a : addresses()) {
-        const int rank = (a.is_v4 ? 2 : 0) + (preferred == a.interface ? 2 : 1);
-        if (a.is_local || rank <= best_rank) continue;
+    for (const InterfaceAddress& a : addresses()) {
+        const int rank = (a.ip.size() == 4 ? 2 : 0) + (preferred == a.interface ? 2 : 1);
+        const bool is_link_local =
+            a.ip.size() == 16 && a.ip[0] == '\xfe' && (a.ip[1] & 0xc0) == 0x80;
+        if ((a.flags & IFF_LOOPBACK) != 0 || is_link_local || rank <= best_rank) continue;
         best_rank = rank;
-        best = a.text;
+        best = ip_text(a.ip);
     }
     return best;
 }

@@ -4,8 +4,23 @@
 #include <cstdint>
 #include <optional>
 #include <string>
+#include <vector>
+
+#include "base/result.h"
 
 namespace tools {
+
+// An address of one of this host's interfaces.
+struct InterfaceAddress {
+    std::string interface;  // may end with an alias, as in eth0:1
+    std::string ip;         // as ip_bytes() returns it
+    std::string mask;       // in the same form
+    unsigned flags = 0;     // of the interface, such as IFF_UP
+};
+// Also those of interfaces that are down.
+base::Result<std::vector<InterfaceAddress>> interface_addresses();
+// The 4 or 16 bytes of an IP address, or "" for any other text.
+std::string ip_bytes(const std::string& text);
 
 // True for "0.0.0.0" and "::", to listen on every address.
 bool is_everywhere(const std::string& host);

@@ -6,6 +6,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include <algorithm>
+
 #include "base/file.h"
 
 namespace tools {
@@ -45,6 +47,15 @@ base::Status remove_at(int parent, const std::filesystem::path& path, const std:
 }
 
 }  // namespace
+
+std::vector<std::filesystem::path> entries_of(const std::filesystem::path& directory) {
+    std::vector<std::filesystem::path> out;
+    std::error_code ec;
+    for (std::filesystem::directory_iterator it(directory, ec); it != end(it); it.increment(ec))
+        out.push_back(it->path());
+    std::ranges::sort(out);
+    return out;
+}
 
 base::Status remove_tree(const std::filesystem::path& path) {
     const int parent = ::open(path.parent_path().c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC);

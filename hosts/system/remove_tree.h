@@ -1,11 +1,15 @@
 #pragma once
-// Deleting directories in which volumes may be mounted. Blocking; any thread.
+// Listing and deleting directories, in which volumes may be mounted. Blocking; any thread.
 
 #include <filesystem>
+#include <vector>
 
 #include "base/result.h"
 
 namespace tools {
+
+// Sorted. None if the directory is missing.
+std::vector<std::filesystem::path> entries_of(const std::filesystem::path& directory);
 
 // Like rm -rf, but it enters no mount point, not even a bind mount of the same file system or
 // `path` itself, and follows no symbolic link below the parent of `path`. It deletes what it can,

@@ -163,15 +163,6 @@ base::Result<std::string> run_tool(std::vector<std::string> command, int seconds
     return base::unavailable(fmt::format("{} failed: {:?}", name, run.output.substr(0, 300)));
 }
 
-std::vector<fs::path> entries_of(const fs::path& directory) {
-    std::vector<fs::path> out;
-    std::error_code ec;
-    for (fs::directory_iterator it(directory, ec); it != end(it); it.increment(ec))
-        out.push_back(it->path());
-    std::ranges::sort(out);
-    return out;
-}
-
 std::vector<std::string> package_directories() {
     return {"/usr/local/lib/coxswain-node", "/usr/lib/coxswain-node"};
 }

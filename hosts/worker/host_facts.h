@@ -5,6 +5,7 @@
 #include <map>
 #include <set>
 
+#include "hosts/system/remove_tree.h"
 #include "hosts/worker/layout.h"
 
 namespace tools {
@@ -63,8 +64,6 @@ base::Status check_kubelet(const HostFacts& host, const ClusterProfile& cluster)
 
 // Where the package coxswain-node may be, each with bin/ and images/.
 std::vector<std::string> package_directories();
-// Sorted. None if the directory is missing.
-std::vector<std::filesystem::path> entries_of(const std::filesystem::path& directory);
 // Its output and errors. If it fails or takes more than `seconds`, they are the error.
 base::Result<std::string> run_tool(std::vector<std::string> command, int seconds = 60);
 

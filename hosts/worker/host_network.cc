@@ -3,7 +3,6 @@
 #include <absl/cleanup/cleanup.h>
 #include <arpa/inet.h>
 #include <fmt/format.h>
-#include <ifaddrs.h>
 #include <linux/ethtool.h>
 #include <linux/sockios.h>
 #include <net/if.h>
@@ -15,6 +14,7 @@
 
 #include "base/file.h"
 #include "hosts/system/network_probes.h"
+#include "hosts/system/own_address.h"
 #include "hosts/upstream_flags/table.h"
 #include "hosts/worker/supervisor.h"
 
@@ -59,16 +59,11 @@ void remove_built_in_network(const WorkerView& view) {
 }
 
 base::Result<int> mtu_at(const std::string& address) {
-    ifaddrs* list = nullptr;
-    if (::getifaddrs(&list) != 0) return base::errno_error(errno, "getifaddrs");
-    const absl::Cleanup free_list = [list] { ::freeifaddrs(list); };
-    for (const ifaddrs* one = list; one != nullptr; one = one->ifa_next) {
-        const auto* ip = reinterpret_cast<const sockaddr_in*>(one->ifa_addr);
-        if (ifreq request{}; ip != nullptr && ip->sin_family == AF_INET &&
-                             ip->sin_addr.s_addr == ::inet_addr(address.c_str()) &&
-                             control_interface(one->ifa_name, SIOCGIFMTU, &request))
+    TRY(const auto addresses, interface_addresses());
+    for (const InterfaceAddress& one : addresses)
+        if (ifreq request{}; one.ip.size() == 4 && one.ip == ip_bytes(address) &&
+                             control_interface(one.interface, SIOCGIFMTU, &request))
             return request.ifr_mtu;
-    }
     return base::not_found(address + " is not an IPv4 address of this host");
 }
 

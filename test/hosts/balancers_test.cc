@@ -4,6 +4,7 @@
 #include <gmock/gmock.h>
 
 #include "hosts/balancer/haproxy.h"
+#include "hosts/balancer/vip.h"
 #include "hosts/balancer/wake_clients.h"
 
 namespace tools {
@@ -79,6 +80,12 @@ TEST(Haproxy, ReadsItsOwnOptionsBack) {
     defaults.with_keepalived = true;
     EXPECT_EQ(haproxy_config(read_haproxy_options(text, defaults).value()), text);
     EXPECT_FALSE(read_haproxy_options("frontend web\n    bind :80\n", defaults));
+}
+
+TEST(Vip, IsOnLinkOnlyAsAnotherHostOfASubnet) {
+    EXPECT_TRUE(is_on_link("127.0.0.9"));
+    for (const char* vip : {"127.0.0.1", "127.0.0.0", "127.255.255.255", "127.0.0.9/8", "a", ""})
+        EXPECT_FALSE(is_on_link(vip)) << vip;
 }
 
 }  // namespace
