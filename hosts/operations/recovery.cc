@@ -140,8 +140,7 @@ base::Status check_vip_is_unused(const hosts::Keyring& keyring, std::uint16_t po
     if (vip.host.empty()) return {};
     if (!is_api_ready(vip, kQuorumTimeout)) {
         // In another subnet, the VIP is changed after the restore.
-        const base::Status free = check_vip_is_free(vip.host);
-        return free || free.error().message == kVipOffLink ? base::Status() : free;
+        return is_on_link(vip.host) ? check_vip_is_free(vip.host) : base::Status();
     }
     return base::Error(base::Code::kFailedPrecondition,
                        "a running cluster serves the VIP " + vip.host +
