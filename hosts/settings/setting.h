@@ -4,6 +4,7 @@
 // from these declarations. Pure.
 
 #include <chrono>
+#include <concepts>
 #include <cstdint>
 #include <functional>
 #include <limits>
@@ -134,25 +135,25 @@ Binding number(const Integer& integer);
 Binding size(const Integer& bytes);
 Binding duration(const Integer& milliseconds);
 
-template <class T>
+template <std::integral T>
 inline constexpr auto kMost = static_cast<std::int64_t>(std::min<std::uint64_t>(
     std::numeric_limits<T>::max(), std::numeric_limits<std::int64_t>::max()));
 
-template <class T>
+template <std::integral T>
 Integer integer(T& field, std::int64_t min, std::int64_t max) {
     return {&field, min, max, [&field] { return static_cast<std::int64_t>(field); },
             [&field](std::int64_t value) { field = static_cast<T>(value); }};
 }
 
 // Decimal, or hexadecimal after 0x, or octal after 0.
-template <class T>
+template <std::integral T>
 Binding number(T& field, std::int64_t min = std::numeric_limits<T>::min(),
                std::int64_t max = kMost<T>) {
     return number(integer(field, min, max));
 }
 
 // A number of bytes, or a quantity such as 4Gi.
-template <class T>
+template <std::integral T>
 Binding size(T& field, std::int64_t min, std::int64_t max = kMost<T>) {
     return size(integer(field, min, max));
 }
