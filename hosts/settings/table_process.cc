@@ -57,7 +57,8 @@ void declare_identity(Config& c, SettingTable& table) {
 
 base::Status check_vip_address(const std::string& text) {
     if (text.empty() || !hosts::canonical_ip(text).empty()) return {};
-    return base::invalid_argument(fmt::format("expected an IP address, not {:?}", text));
+    return base::invalid_argument(
+        fmt::format("expected an IP address without a prefix length, not {:?}", text));
 }
 
 void declare_hosts(Config& c, SettingTable& table) {

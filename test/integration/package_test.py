@@ -89,7 +89,7 @@ def each_command_has_a_manual_page():
     contains(page, "Hash of the cluster CA")
     if machine.run("command -v man", check=False)[0] == 0:
         text = machine.run("MANWIDTH=200 man --warnings -l /usr/share/man/man8/coxswain-server.8.gz 2>&1")
-        contains(text, "--listen-api TEXT")
+        contains(text, "--listen-api ADDRESS")
         equal("warning" in text, False, text[:300])
 
 
