@@ -84,7 +84,8 @@ def a_node_that_does_not_start_rolls_all_back() -> None:
     # All nodes share this machine, so only the first can bind the port.
     port = free_port()
     spec = spec_with(f"listen-metrics-urls: http://127.0.0.1:{port}")
-    contains(a.fails("config", "apply", spec, reason="was rolled back"), "did not start: --listen-metrics-urls")
+    output = a.fails("config", "apply", spec, reason="was rolled back")
+    equal(bool(re.search(r"did not start: \S+/config.yaml:\d+: --listen-metrics-urls", output)), True, output)
     equal(state(), before)
     socket.create_server(("127.0.0.1", port)).close()
     a.is_healthy()
@@ -234,6 +235,7 @@ def a_full_quota_can_be_raised_and_workers_follow_a_new_address() -> None:
     edited = file.read_text() + "event-ttl: 2h\n"
     contains(node.coxctl("config", "apply", "/dev/stdin", stdin=edited, check=False)[1], "would overwrite version 2")
     node.address = "127.0.0.16"
+    node.kubectl_flags = [f"--server=https://{node.address}:{node.api_port}"]
     node.coxctl("start", "--address", node.address)
     eventually(
         "three copies follow",

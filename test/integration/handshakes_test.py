@@ -12,6 +12,7 @@ import time
 
 from harness import Cluster, equal, eventually, main
 from harness.api_servers import api_of
+from harness.signals import pause
 
 # The server takes 60% of them as connections, and is near that limit from 570.
 resource.setrlimit(resource.RLIMIT_NOFILE, (1000, 1000))
@@ -57,7 +58,7 @@ def client_hello():
 def send_and_hang_up(messages):
     """Sends each message on its socket while the server is stopped, so that they all wait for a turn."""
     pid = c.status()["members"][0]["pid"]
-    os.kill(pid, signal.SIGSTOP)
+    pause(pid)
     try:
         for plain, message in messages:
             plain.sendall(message)

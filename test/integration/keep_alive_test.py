@@ -10,6 +10,7 @@ import socket
 from concurrent.futures import ThreadPoolExecutor
 
 from harness import contains, equal, eventually, main
+from harness.signals import pause
 from harness.stores import Store, initial_cluster
 
 # A leader that hears nobody stays for an election timeout.
@@ -49,7 +50,7 @@ def received(member):
 @contextlib.contextmanager
 def paused(some):
     for member in some:
-        member.process.send_signal(signal.SIGSTOP)
+        pause(member.process.pid)
     try:
         yield
     finally:

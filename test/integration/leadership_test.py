@@ -6,6 +6,7 @@ import signal
 import time
 
 from harness import COXCTL, Failure, contains, equal, eventually, main, run, stores
+from harness.signals import pause
 from harness.stores import Load, Store, hashes, initial_cluster
 
 
@@ -108,7 +109,7 @@ def a_paused_leader_neither_revokes_nor_reads_from_memory():
         etcdctl("put", "turn", f"before {turn}")
         old = eventually("somebody leads", leader)
         renew(lease, 9)
-        old.process.send_signal(signal.SIGSTOP)
+        pause(old.process.pid)
         try:
             new_leader_instead_of(old)
             rest = endpoints(without=old)
