@@ -142,7 +142,7 @@ void Cluster::damage() {
     host->was_damaged = true;
     if (changing_) World::cover("disks damaged during a change of members");
     // A running member may find it while it runs, or never.
-    if (what != 4 || random.chance(1, 2)) crash(*host, random.chance(1, 2));
+    if (what != 4 || random.chance(1, 5)) crash(*host, random.chance(1, 2));
     world_.trace(fmt::format("damage of kind {} to {}", what, host->id()));
     switch (what) {
         case 0:
