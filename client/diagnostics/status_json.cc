@@ -2,6 +2,8 @@
 
 #include <boost/json.hpp>
 
+#include "api/codec/server_json.h"
+
 namespace api {
 
 boost::json::value status_json(const base::ProcessStatus& status) {
@@ -33,7 +35,7 @@ base::Result<base::ProcessStatus> parse_status_json(std::string_view text) {
         return std::string(value.as_string());
     };
     try {
-        const boost::json::value parsed = boost::json::parse(text);
+        TRY(const boost::json::value parsed, parse_server_json(text));
         const boost::json::object& in = parsed.as_object();
         base::ProcessStatus out;
         if (const auto* release = in.if_contains("release")) out.release = string_of(*release);
