@@ -168,8 +168,9 @@ void Cluster::damage() {
                 World::cover("catalogues of databases damaged");
             return;
         default:
-            if (host->fs().rot("/db", [](const std::string& name) {
-                    return name.ends_with(".ldb") || name.ends_with(".log");
+            // Only a start reads the database's log.
+            if (host->fs().rot("/db", [runs = host->up()](const std::string& name) {
+                    return name.ends_with(".ldb") || (!runs && name.ends_with(".log"));
                 }))
                 World::cover("tables or logs of databases damaged");
     }
