@@ -309,7 +309,7 @@ int main(int argc, char** argv) {
         sim::World::cover(what, 0);
     for (const auto& [what, count] : sim::World::coverage())
         fmt::print("{:>10}  {}\n", count, what);
-    if (arguments.seeds >= 1000)
+    if (arguments.seeds >= 2000)
         for (const char* what : kMustHappen)
             if (sim::World::coverage()[what] == 0) {
                 fmt::print("never happened: {}\n", what);

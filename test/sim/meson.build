@@ -8,8 +8,7 @@ sim_exe = executable('sim', joined ? run_command(join, sources, check: true).std
   override_options: hot, dependencies: [kv_node_dep, kv_replica_dep, raft_wire_dep, kv_history_dep, dep_jemalloc])
 test('sim-few', sim_exe, suite: 'seeds', args: ['--seeds', '10', '--seed', '200001'], timeout: 600)
 if get_option('optimization') != '0' and get_option('b_sanitize') == 'none'
-  test('sim-1', sim_exe, suite: 'sim', args: ['--seeds', '1000'], timeout: 1800)
-  test('sim-2', sim_exe, suite: 'sim', args: ['--seeds', '1000', '--seed', '1001'], timeout: 1800)
+  test('sim', sim_exe, suite: 'sim', args: ['--seeds', '2000'], timeout: 1800)
 else
   if get_option('planted_bugs')
     test('sim-planted', sim_exe, suite: 'sim', args: ['--planted', '1500'], protocol: 'tap', timeout: 900)
