@@ -1,5 +1,6 @@
 #include "hosts/worker/supervisor.h"
 
+#include <fmt/format.h>
 #include <sys/stat.h>
 #include <csignal>
 
