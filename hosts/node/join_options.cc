@@ -16,7 +16,7 @@ constexpr base::Millis kCallTimeout{10'000};
 // Certificates hold from five minutes before they were made.
 constexpr std::int64_t kMostClockSeconds = 120;
 
-// The cluster's authority, whose digest is --ca-hash. Nobody else is believed.
+// The cluster's CA, whose digest is --ca-hash. No other CA is trusted.
 base::Result<std::string> find_authority(const std::string& api, const std::string& ca_hash) {
     net::ClientTls anybody;
     anybody.skip_verify = true;

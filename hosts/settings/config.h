@@ -211,7 +211,7 @@ struct Config {
     hosts::Lifetimes lifetimes;
     // How long a process that was told to stop still serves, while it says that it is not ready.
     base::Millis shutdown_delay{0};
-    // Only the store runs, and follows without a vote.
+    // Only the datastore member runs, as a learner.
     bool standby = false;
     std::string role_isolation = "auto";  // or "process", "none"
     // Where the store and the API are when they are not in this process.
