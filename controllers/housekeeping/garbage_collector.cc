@@ -170,14 +170,7 @@ class GarbageCollector final : public api::Controller {
         if (deletes_dependents(*object)) co_return co_await finish_foreground(node);
         if (api::is_deleting(*object) || api::meta_of(*object).ownerreferences().empty())
             co_return base::Status();
-        if (!node.resource->storage_prefix.empty()) co_return co_await judge(node);
-        // An aggregated API server may ignore the preconditions that guard against a stale cache.
-        const auto& meta = api::meta_of(*object);
-        const auto live = co_await client_->get(*node.resource, meta.namespace_(), meta.name());
-        if (!live && !is_object_missing(live.error())) co_return live.error();
-        if (!live || api::meta_of(**live).ownerreferences().empty()) co_return base::Status();
-        const GraphNode fresh{node.resource, *live};
-        co_return co_await judge(fresh);
+        co_return co_await judge(node);
     }
 
     base::Task<void> judge(GraphNode node) {
@@ -191,10 +184,24 @@ class GarbageCollector final : public api::Controller {
             waiting = waiting || state == Owner::kWaiting;
             if (state != Owner::kSolid) unneeded.insert(reference.uid());
         }
-        if (solid) {
-            if (unneeded.empty()) co_return base::Status();
-            co_return co_await drop_references(node, std::move(unneeded));
+        if (unneeded.empty()) co_return base::Status();
+        // An aggregated API server may ignore the preconditions that guard against a stale object.
+        // This read must follow those of the owners: orphaning edits the object before they go.
+        if (node.resource->storage_prefix.empty()) {
+            const auto live = co_await client_->get(*node.resource, meta.namespace_(), meta.name());
+            if (!live && !is_object_missing(live.error())) co_return live.error();
+            if (!live || api::is_deleting(**live)) co_return base::Status();
+            const GraphNode fresh{node.resource, *live};
+            if (!is_nothing_new(*node.object, **live)) co_return co_await judge(fresh);
+            node = fresh;
         }
+        if (solid) co_return co_await drop_references(node, std::move(unneeded));
+        co_return co_await collect(node, waiting);
+    }
+
+    // Deletes an object that has no solid owner. `waiting`: an owner waits for that.
+    base::Task<void> collect(GraphNode node, bool waiting) {
+        const auto& meta = api::meta_of(*node.object);
         const auto dependents = graph_.cached_dependents(meta.uid());
         const bool circle = std::ranges::any_of(dependents, [](const auto& dependent) {
             return deletes_dependents(*dependent.object);

@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """Nothing is deleted, or left behind, because it cannot be seen: aggregated APIs, corrupt and encrypted values."""
 
+import copy
 import json
 import pathlib
 import time
@@ -37,7 +38,10 @@ class RuleServer(Json):
             return self.say({"kind": "Status", "status": "Failure", "reason": "NotFound", "code": 404}, 404)
         if self.command == "PATCH":
             rules[key]["metadata"].update(body["metadata"], resourceVersion=str(time.monotonic_ns()))
-        return self.say(rules.pop(key) if self.command == "DELETE" else rules[key])
+        rule = copy.deepcopy(rules.pop(key) if self.command == "DELETE" else rules[key])
+        if self.command == "GET":
+            time.sleep(1)  # the response is stale when it arrives, and this server checks no precondition
+        return self.say(rule)
 
     do_GET = do_DELETE = do_PATCH = handle_request
 
@@ -105,11 +109,13 @@ def owner_references_cross_into_an_aggregated_api():
     service = ("get", "apiservice", "v1." + GROUP)
     eventually("discovery", lambda: c.kubectl_json(*service)["metadata"]["annotations"][ANNOTATION])
     c.kubectl("delete", "configmap", "deleted")
+    eventually("the dependent is collected", lambda: ("default", "collected") not in rules)
     c.kubectl("delete", "configmap", "orphaning", "--cascade=orphan")
-    equal(rules["default", "orphaned"]["metadata"]["ownerReferences"], None)
+    time.sleep(2)  # for the garbage collector to act on a stale response
     equal(exists("configmap", "child"), True)
     del rules["default", "parent"]
-    eventually("garbage collection", lambda: ("default", "collected") not in rules and not exists("configmap", "child"))
+    eventually("garbage collection", lambda: not exists("configmap", "child"))
+    equal(rules["default", "orphaned"]["metadata"]["ownerReferences"], None)
 
 
 def a_namespace_waits_only_for_a_server_that_has_objects():
