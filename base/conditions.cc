@@ -51,6 +51,8 @@ constexpr ConditionRule kConditionRules[] = {
      "cannot send events to the audit webhook, which requests wait for",
      "Repair the audit webhook's server or the route to it, or set audit-webhook-mode to batch.",
      seconds(0), minutes(2), true},
+    {ConditionType::kClock, "clock", "changes no certificate, because of its clock",
+     "Run timedatectl set-ntp true on each control-plane node.", seconds(0), minutes(2)},
     {ConditionType::kConversionWebhook, "conversion-webhook",
      "cannot call the conversion webhook of a CRD", kWebhookCure, seconds(0), minutes(2)},
     {ConditionType::kDataDirectory, "data-directory", "cannot write to its data directory",

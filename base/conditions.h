@@ -29,6 +29,7 @@ enum class ConditionType : std::uint8_t {
     kAuthenticationWebhook,
     kAuthorizationWebhook,
     kBlockingAuditWebhook,
+    kClock,
     kConversionWebhook,
     kDataDirectory,
     kDerivedObjects,
