@@ -28,7 +28,7 @@ sources = files(
   'coxctl/admin_commands.cc', 'coxctl/balancer_commands.cc', 'coxctl/cluster_commands.cc', 'coxctl/coxctl.cc', 'coxctl/explain_command.cc',
   'coxctl/host_admin_commands.cc', 'coxctl/host_commands.cc', 'coxctl/import_commands.cc', 'coxctl/key_commands.cc',
   'coxctl/member_commands.cc', 'coxctl/recovery_commands.cc', 'coxctl/snapshot_commands.cc', 'coxctl/standby_commands.cc',
-  'coxctl/cluster_status.cc', 'coxctl/separate_commands.cc',
+  'coxctl/cluster_status.cc', 'coxctl/runbook_command.cc', 'coxctl/separate_commands.cc',
   'coxctl/credential_commands.cc', 'coxctl/migrate_commands.cc', 'coxctl/store_client.cc', 'coxctl/top_command.cc',
   'coxctl/operation_commands.cc', 'coxctl/help.cc', 'coxctl/host_flags.cc', 'coxctl/leave_command.cc')
 sources += files(

@@ -29,6 +29,7 @@ int main(int argc, char** argv) {
     tools::add_standby_commands(app);
     tools::add_recovery_commands(app);
     tools::add_host_admin_commands(app);
+    tools::add_runbook_command(app);
     tools::add_credential_commands(app);
     tools::add_separate_commands(app);
     tools::add_migrate_commands(app);

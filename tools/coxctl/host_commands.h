@@ -20,6 +20,7 @@ void add_standby_commands(CLI::App& app);
 void add_promote_command(CLI::App& standby);
 void add_host_admin_commands(CLI::App& app);
 void add_credential_commands(CLI::App& app);  // after the previous one
+void add_runbook_command(CLI::App& app);
 void add_separate_commands(CLI::App& app);
 void add_migrate_commands(CLI::App& app);
 void add_balancer_commands(CLI::App& app);
