@@ -12,7 +12,7 @@ kv_core_lib = static_library('kvstore_core', joined ? run_command(join, sources,
 kv_core_dep = declare_dependency(link_with: kv_core_lib, dependencies: [base_dep, kv_proto_dep, dep_leveldb])
 
 sources = files(
-  'backup/bolt_file.cc', 'backup/bolt_writer.cc', 'backup/etcd_buckets.cc', 'backup/snapshot_export.cc', 'backup/snapshot_file.cc', 'backup/snapshot_series.cc')
+  'backup/bolt_file.cc', 'backup/bolt_writer.cc', 'backup/etcd_buckets.cc', 'backup/snapshot_export.cc', 'backup/snapshot_file.cc', 'backup/snapshot_origin.cc', 'backup/snapshot_series.cc')
 kv_backup_lib = static_library('kvstore_backup', joined ? run_command(join, sources, check: true).stdout().strip().split('\n') : sources,
   dependencies: [kv_core_dep, dep_openssl])
 kv_backup_dep = declare_dependency(link_with: kv_backup_lib, dependencies: [kv_core_dep, dep_openssl])

@@ -23,6 +23,7 @@ void fill_member(const Member& member, pb::Member* out) {
     for (const auto& url : member.client_urls)
         out->add_clienturls(url);
     out->set_islearner(member.learner);
+    out->set_isarbiter(member.is_arbiter);
 }
 
 }  // namespace

@@ -16,13 +16,18 @@ namespace net {
 
 class Revocations {
   public:
-    // Every certificate for this key, a SubjectPublicKeyInfo in DER.
-    void add_key(std::string_view public_key) { entries_[entry("key:", public_key)] = INT64_MAX; }
-    // Every certificate with this common name whose notBefore is at most this Unix time.
-    void add_user(std::string_view name, std::int64_t not_before_s) {
-        std::int64_t& limit = entries_[entry("user:", name)];
-        limit = std::max(limit, not_before_s);
+    // Every certificate for this key, a SubjectPublicKeyInfo in DER. Returns the entry's name.
+    std::string add_key(std::string_view public_key) {
+        return add(entry("key:", public_key), kForever);
     }
+    // Every certificate with this common name whose notBefore is at most this Unix time.
+    std::string add_user(std::string_view name, std::int64_t not_before_s) {
+        return add(entry("user:", name), not_before_s);
+    }
+
+    // The limit of notBefore, by the entry's name. That of a key is kForever.
+    const std::map<std::string, std::int64_t>& entries() const { return entries_; }
+    static constexpr std::int64_t kForever = INT64_MAX;
 
     bool empty() const { return entries_.empty(); }
     bool contains(std::string_view name, std::string_view public_key,
@@ -53,6 +58,12 @@ class Revocations {
 
     static std::string entry(const char* kind, std::string_view bytes) {
         return kind + base::hex_encode(base::sha256(bytes));
+    }
+
+    std::string add(std::string name, std::int64_t not_before_s) {
+        std::int64_t& limit = entries_[name];
+        limit = std::max(limit, not_before_s);
+        return name;
     }
 
     std::map<std::string, std::int64_t> entries_;

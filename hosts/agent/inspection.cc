@@ -188,7 +188,7 @@ BackupReport backup_report(const RunningNode& node) {
 NodeResult report_node(const RunningNode& node, const json::value& /*request*/) {
     const ConfigTrial trial(node.options.directory);
     const auto on_disk = node.host.settings();
-    const std::string vip = node.host.is_standby() ? "" : node.values.store.vip;
+    const std::string vip = node.host.serves_api() ? node.values.store.vip : "";
     NodeReport out{
         .process = node.process,
         .api = node.host.api_url(),

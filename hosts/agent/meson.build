@@ -3,6 +3,7 @@ sources += files(
   'configuration.cc',
   'follower.cc',
   'inspection.cc',
+  'lineage_watch.cc',
   'node_agent.cc',
   'server_probe.cc',
   'staged_restore.cc',

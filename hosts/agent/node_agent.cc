@@ -17,6 +17,7 @@
 #include "hosts/node/node_call.h"
 #include "hosts/objects/derived_objects.h"
 #include "hosts/settings/trial.h"
+#include "hosts/agent/lineage_watch.h"
 
 namespace tools {
 
@@ -74,7 +75,10 @@ net::Response run_route(const RunningNode& node, const Route& route, const std::
 class Agent final : public NodeAgent {
   public:
     Agent(base::Loop& loop, RunningNode node)
-        : node_(std::move(node)), trial_timer_(loop), tasks_(loop) {
+        : node_(std::move(node)),
+          lineage_(loop, node_.host, node_.options.store),
+          trial_timer_(loop),
+          tasks_(loop) {
         if (const auto patience = ConfigTrial(node_.options.directory).patience())
             trial_timer_.after(*patience,
                                [this] { pool(Queue::kQuick).submit([this] { end_trial(); }); });
@@ -87,14 +91,16 @@ class Agent final : public NodeAgent {
 
     base::Awaitable<void> stop() override {
         node_.options.store->give_up();
-        return tasks_.stop();
+        co_await lineage_.stop();
+        co_await tasks_.stop();
     }
-    bool may_serve() const override { return node_.follower->may_serve(); }
+    bool may_serve() const override { return node_.follower->may_serve() && lineage_.may_serve(); }
     void note_started() override { node_.follower->note_started(); }
 
     base::Awaitable<void> serve(std::shared_ptr<net::Exchange> exchange) override {
         if (!exchange->peer() || !exchange->peer()->verified)
             co_return exchange->respond(net::Response::of(401, "a client certificate is required"));
+        if (exchange->target() == kLineagePath) co_return co_await lineage_.serve(exchange);
         const Route* route =
             std::ranges::find(kRoutes, exchange->target().substr(kNodePath.size()), &Route::name);
         if (route == std::end(kRoutes))
@@ -188,7 +194,7 @@ class Agent final : public NodeAgent {
     // Returns when to call it again.
     base::Millis reconcile(const etcdserverpb::RangeResponse& found) {
         constexpr base::Millis kSoon{2000}, kPeriod{60'000};
-        if (node_.host.is_standby()) return kPeriod;
+        if (!node_.host.serves_api()) return kPeriod;
         const auto now = std::chrono::steady_clock::now();
         const std::int64_t revision = found.kvs().empty() ? 0 : found.kvs(0).mod_revision();
         // The Keeper and the API server act first.
@@ -213,6 +219,7 @@ class Agent final : public NodeAgent {
     }
 
     const RunningNode node_;
+    LineageWatch lineage_;
     base::Timer trial_timer_;
     base::TaskGroup tasks_;
     std::int64_t keyring_revision_ = -1;

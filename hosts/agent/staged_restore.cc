@@ -18,6 +18,7 @@
 #include "kvstore/admin/identity.h"
 #include "kvstore/admin/member_id.h"
 #include "kvstore/backup/restore.h"
+#include "hosts/backup/snapshot_contents.h"
 
 namespace tools {
 
@@ -50,40 +51,6 @@ base::Status move_into_place(const std::string& data_dir) {
         TRY_VOID(rename_durably(committed + name, data_dir + name));
     }
     return remove_tree(committed);
-}
-
-// Replaces the snapshot's keys below /coxswain/ with `keep`, so that a restore undoes no rotation
-// or revocation, and revives no join token.
-base::Result<kvstore::SnapshotTail> own_keys_tail(const std::string& snapshot,
-                                                  const json::object& keep, std::int64_t revision) {
-    TRY(const auto file, kvstore::SnapshotFile::open(snapshot));
-    kvstore::SnapshotTail tail{.revision = revision};
-    std::map<std::string, bool> is_live;
-    TRY_VOID(file->for_each_version([&](const auto& version) {
-        if (version.record.key.starts_with("/coxswain/") || keep.contains(version.record.key))
-            is_live[std::string(version.record.key)] = !version.is_deletion;
-        return base::Status();
-    }));
-    TRY_VOID(file->for_each_lease([&](std::int64_t id, const auto& lease) {
-        tail.lease_ttl_seconds[id] = lease.ttl_seconds();
-        return base::Status();
-    }));
-    const auto add = [&tail](mvccpb::Event::EventType type, const std::string& key) {
-        mvccpb::Event& event = tail.events.emplace_back();
-        event.set_type(type);
-        event.mutable_kv()->set_key(key);
-        event.mutable_kv()->set_mod_revision(++tail.revision);
-        return event.mutable_kv();
-    };
-    for (const auto& [key, live] : is_live)
-        if (live) add(mvccpb::Event::DELETE, key);
-    for (const auto& [key, value] : keep) {
-        mvccpb::KeyValue* kv = add(mvccpb::Event::PUT, key);
-        kv->set_create_revision(tail.revision);
-        kv->set_version(1);
-        TRY(*kv->mutable_value(), base::base64_decode(value.as_string()));
-    }
-    return tail;
 }
 
 }  // namespace
@@ -153,7 +120,8 @@ NodeResult stage_restore(const RunningNode& node, const json::value& request) {
                                    name,
                                    {string_at(member, "/peer")},
                                    {string_at(member, "/client")},
-                                   member.at("learner").as_bool()});
+                                   member.at("learner").as_bool(),
+                                   value_at(member, "/arbiter") == true});
     }
     if (std::ranges::count(options.members, options.id, &kvstore::Member::id) != 1)
         return base::invalid_argument("the cluster must have exactly one member named " +
@@ -165,7 +133,12 @@ NodeResult stage_restore(const RunningNode& node, const json::value& request) {
         [&](const kvstore::SnapshotSummary& summary) -> base::Result<kvstore::SnapshotTail> {
         if (summary.sha256 != string_at(request, "/sha256"))
             return base::data_loss("it has received another snapshot");
-        return own_keys_tail(options.snapshot, request.at("keep").as_object(), summary.revision);
+        // So that a restore undoes no rotation or revocation, and revives no join token.
+        TextByName keep;
+        for (const auto& [key, value] : request.at("keep").as_object()) {
+            TRY(keep[key], base::base64_decode(value.as_string()));
+        }
+        return replacing_tail(options.snapshot, "/coxswain/", keep, summary.revision);
     };
     TRY_VOID(inspect_config(node.host.config_file(), kWithRunningKeys + options.snapshot));
     TRY_VOID(kvstore::restore_snapshot(options));

@@ -11,6 +11,7 @@
 #include "base/log.h"
 #include "hosts/backup/snapshot_contents.h"
 #include "kvstore/backup/snapshot_file.h"
+#include "kvstore/backup/snapshot_origin.h"
 
 namespace tools {
 
@@ -43,6 +44,10 @@ std::int64_t revision_of(const std::string& name) {
     return at == name.npos ? 0 : std::strtoll(&name[at + 3], nullptr, 10);
 }
 
+std::string cluster_prefix(std::uint64_t cluster) {
+    return fmt::format("{:016x}-", cluster);
+}
+
 std::string cluster_of(const std::string& name) {
     constexpr std::size_t kDigits = 16;
     const std::string file = name.substr(name.rfind('/') + 1);
@@ -67,15 +72,18 @@ base::Result<std::vector<S3Bucket::Object>> list_snapshots(const S3Bucket& bucke
     return objects;
 }
 
-base::Result<std::string> upload_snapshot(const S3Bucket& bucket, const std::string& stem,
-                                          const std::string& path, const std::string& scratch) {
+base::Result<std::string> upload_snapshot(const S3Bucket& bucket, const std::string& path,
+                                          const std::string& scratch) {
     TRY(const auto summary, verify_snapshot(path));
     std::unique_ptr<base::UnnamedFile> packed;
     if (bucket.compresses()) {
         TRY(packed, zlib_copy(path, scratch, "wbe1"));
     }
+    TRY(const auto origin, kvstore::SnapshotOrigin::read(path));
     const std::string name =
-        fmt::format("{}-r{}.db{}", stem, summary.revision, packed ? ".gz" : "");
+        fmt::format("{}{}-r{}.db{}", origin.cluster == 0 ? "" : cluster_prefix(origin.cluster),
+                    std::filesystem::path(path).stem().string(), summary.revision,
+                    packed ? ".gz" : "");
     TRY(const auto file, base::Mapping::open(packed ? path_of(*packed) : path));
     TRY_VOID(bucket.upload(name, file.bytes()));
     TRY(const auto stored, bucket.list(name));

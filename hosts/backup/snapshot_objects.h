@@ -9,16 +9,19 @@ namespace tools {
 
 // 0 for a name from an earlier release.
 std::int64_t revision_of(const std::string& name);
-// The ID of the cluster that has uploaded it on schedule, or "".
+// How the names of that cluster's snapshots begin.
+std::string cluster_prefix(std::uint64_t cluster);
+// The ID of the cluster in a name, or "".
 std::string cluster_of(const std::string& name);
 // Those whose names begin with `start`, each cluster's oldest data first. The cluster that has
 // uploaded last comes last: the revisions of a restore drill are higher, but its data is older.
 base::Result<std::vector<S3Bucket::Object>> list_snapshots(const S3Bucket& bucket,
                                                            const std::string& start);
 // Verifies the file at `path`, uploads it, and checks that the bucket lists it with its size.
-// Returns its URL. `scratch` is a directory with room for a compressed copy.
-base::Result<std::string> upload_snapshot(const S3Bucket& bucket, const std::string& stem,
-                                          const std::string& path, const std::string& scratch);
+// Its name begins with the cluster of its origin. Returns its URL. `scratch` is a directory with
+// room for a compressed copy.
+base::Result<std::string> upload_snapshot(const S3Bucket& bucket, const std::string& path,
+                                          const std::string& scratch);
 base::Result<std::unique_ptr<base::UnnamedFile>> decompressed(const std::string& path,
                                                               const std::string& scratch);
 // By which this process and its children can open it.

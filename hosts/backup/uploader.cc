@@ -12,6 +12,7 @@
 #include "hosts/backup/snapshot_objects.h"
 #include "hosts/system/retry.h"
 #include "kvstore/backup/snapshot_series.h"
+#include "kvstore/backup/snapshot_origin.h"
 
 namespace tools {
 
@@ -37,7 +38,12 @@ void SnapshotUploader::run(const std::stop_token& stop) {
     base::SteadyTime checked;
     for (base::Millis pause{0}; sleep_unless_stopped(pause, stop);) {
         const auto files = kvstore::SnapshotSeries({options_.directory, options_.member}).files();
-        const std::string newest = files.empty() || !uploaded ? "" : files.back();
+        std::string newest = files.empty() || !uploaded ? "" : files.back();
+        // The directory outlives a cluster. An unreadable file is for the upload to report.
+        if (!newest.empty() && newest != uploaded)
+            if (const auto origin = kvstore::SnapshotOrigin::read(newest);
+                origin && origin->cluster != options_.cluster)
+                newest.clear();
         const auto now = std::chrono::steady_clock::now();
         const std::uint64_t request = requested_;
         const bool is_expected = newest == uploaded && error_.load()->empty();
@@ -63,7 +69,7 @@ void SnapshotUploader::run(const std::stop_token& stop) {
 base::Status SnapshotUploader::upload(const std::string& path, bool is_expected,
                                       const std::stop_token& stop) const {
     TRY(const S3Bucket bucket, S3Bucket::open(options_.s3, stop));
-    const std::string cluster = fmt::format("{:016x}-", options_.cluster);
+    const std::string cluster = cluster_prefix(options_.cluster);
     const std::string start = cluster + options_.member + "-";
     TRY(auto objects, list_snapshots(bucket, start));
     if (path.empty()) {
@@ -82,7 +88,7 @@ base::Status SnapshotUploader::upload(const std::string& path, bool is_expected,
     if (std::ranges::none_of(objects, is_whole)) {
         if (is_expected)
             return base::data_loss(bucket.url(stem) + " was deleted or changed after its upload");
-        TRY(const std::string url, upload_snapshot(bucket, stem, path, options_.directory));
+        TRY(const std::string url, upload_snapshot(bucket, path, options_.directory));
         LOG_INFO("store", "uploaded snapshot {}", url);
         TRY(objects, list_snapshots(bucket, start));
     }

@@ -19,7 +19,7 @@ base::Status add_backends(const Membership& list, std::uint16_t api_port, Haprox
     options->with_keepalived = true;
     options->cluster = fmt::format("{:x}", list.cluster_id);
     for (const ClusterNode& node : list.nodes) {
-        if (node.peer_url.empty() || node.is_learner) continue;
+        if (node.peer_url.empty() || !node.serves_api()) continue;
         TRY(const auto peer, net::Endpoint::parse(node.peer_url));
         options->masters.push_back({node.name, net::Endpoint{peer.host, api_port}.to_string()});
     }

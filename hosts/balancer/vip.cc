@@ -14,6 +14,7 @@
 #include "hosts/balancer/haproxy.h"
 #include "hosts/keys/api_names.h"
 #include "hosts/node/config_check.h"
+#include "hosts/node/lineage.h"
 #include "hosts/system/http_call.h"
 #include "hosts/system/network_probes.h"
 #include "hosts/system/own_address.h"
@@ -136,7 +137,7 @@ class VipService {
     base::Status update(const std::string& host_directory) {
         TRY(const MasterHost host, MasterHost::open(host_directory));
         TRY(const Config settings, host.config());
-        if (settings.store.vip.empty()) return stop();
+        if (settings.store.vip.empty() || replaced_by(host.data_dir())) return stop();
         TRY(const VipSetup setup, vip_setup(settings));
         auto config = vip_haproxy_config(host, settings);
         if (auto last = base::read_file(haproxy_.path("config")); last && !config)
@@ -201,7 +202,7 @@ class VipService {
 
 base::Status check_vip(const Config& config) {
     const std::string& vip = config.store.vip;
-    if (vip.empty() || config.standby) return {};
+    if (vip.empty() || !config.serves_api()) return {};
     const auto setup = vip_setup(config);
     return setup ? base::Status() : setup.error().with_context("--vip " + vip);
 }
@@ -221,7 +222,7 @@ base::Status check_vip_is_free(const std::string& vip) {
 
 base::Status serve_vip(const std::string& directory, std::string files) {
     TRY(const MasterHost host, MasterHost::open(directory));
-    TRY_VOID(host.check_not_standby());
+    TRY_VOID(host.check_serves_api());
     if (files.empty()) files = host.vip_directory();
     const std::string status = files + "/status";
     TRY_VOID(base::make_directories(files, 0700));

@@ -6,6 +6,7 @@
 #include "hosts/doctor/checks.h"
 #include "hosts/node/member_warning.h"
 #include "hosts/system/network_probes.h"
+#include "hosts/node/lineage.h"
 
 namespace tools {
 
@@ -105,9 +106,9 @@ struct MemberChecks : Checks {
                             m.name));
         std::string cure = fmt::format(
             "Start the host {0}, or repair the network to it. If its address has changed, run "
-            "coxctl start --address NEW there. If it is lost, run coxctl token create --replace "
+            "coxctl start --address NEW there. If it is lost, run coxctl token create {1}--replace "
             "{0}.",
-            m.name);
+            m.name, m.node.is_arbiter ? "--arbiter " : "");
         if (is_stopped(m))
             cure = "Run coxctl start on " + m.name +
                    ". If it already runs, another host has taken its address, or a firewall "
@@ -161,17 +162,24 @@ struct MemberChecks : Checks {
     }
 
     void check_quorum() const {
-        int voters = 0, running = 0, stopped = 0;
+        int voters = 0, servers = 0, running = 0, stopped = 0;
         for (const MemberFacts& m : facts.members) {
             if (m.node.is_learner) continue;
             ++voters;
+            servers += int(m.node.serves_api());
             running += int(runs_with_data(m));
             stopped += int(is_stopped(m));
         }
         if (has_quorum && voters == 2)
             add(kWarning, Check::kRedundancy, "",
-                "The cluster has two voting members, so the loss of either one ends the quorum",
-                "Add a third control-plane node with coxctl token create.");
+                "The cluster is not highly available: it has two voting members, so the loss of "
+                "either one ends the quorum",
+                "Add a third control-plane node with coxctl token create, or an arbiter on a small "
+                "host with coxctl token create --arbiter.");
+        else if (has_quorum && servers == 1 && voters > 1)
+            add(kWarning, Check::kRedundancy, "",
+                "The API is not highly available: all voting members but one are arbiters",
+                "Add a control-plane node with coxctl token create.");
         if (has_quorum) return;
         if (facts.members.empty())
             return add(kError, Check::kQuorum, "", "No member responds: " + facts.members_error,
@@ -351,6 +359,9 @@ Diagnosis diagnose(const Facts& facts) {
         checks.add(Checks::kError, Check::kHost, "", facts.host_error,
                    "Correct that, or run coxctl doctor on another control-plane node. For a local "
                    "cluster, run coxctl cluster status.");
+    } else if (!facts.successor.empty()) {
+        checks.add(Checks::kError, Check::kReplaced, "",
+                   "This node has stopped serving: " + facts.successor, kReplacedCure);
     } else if (!facts.lost_address.empty()) {
         checks.add(Checks::kError, Check::kAddress, "",
                    "This host no longer has its address " + facts.lost_address,

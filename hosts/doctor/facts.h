@@ -71,7 +71,7 @@ struct DataHash {
 };
 BOOST_DESCRIBE_STRUCT(DataHash, (), (hash, compacted))
 
-BOOST_DESCRIBE_STRUCT(ClusterNode, (), (client_url, peer_url, id, is_learner))
+BOOST_DESCRIBE_STRUCT(ClusterNode, (), (client_url, peer_url, id, is_learner, is_arbiter))
 
 struct MemberFacts {
     std::string name;
@@ -151,9 +151,10 @@ struct Facts {
     std::vector<std::string> worker_problems;  // of this host, unless its Node reports them
     bool is_only_worker = false;               // then nothing else is known
 
-    // Each of these four makes the rest meaningless.
+    // Each of these five makes the rest meaningless.
     std::string host_error;    // why this host is no control-plane node
     bool on_etcd = false;      // it is in a migration
+    std::string successor;     // Epoch::text() of the cluster that has replaced its own
     std::string lost_address;  // its registered address, if it no longer has that
     std::string live_cluster;  // an address that serves with a quorum, although none is seen here
 
@@ -176,7 +177,7 @@ struct Facts {
     Fact<EndpointUse> endpoint;
 };
 BOOST_DESCRIBE_STRUCT(Facts, (),
-                      (on_etcd, lost_address, live_cluster, kubernetes, vip, is_removed,
+                      (on_etcd, successor, lost_address, live_cluster, kubernetes, vip, is_removed,
                        members_error, members, records, quarantine, crashes, controllers, scheduler,
                        kubelets, kubelet_errors, apiservices, addons, webhooks, endpoint))
 

@@ -14,9 +14,9 @@ enum class Check : std::uint8_t {
     kBoot, kCertificate, kClock, kCluster, kCondition, kConfig, kControllers, kCutOff, kData, kDisk,
     kEdited, kEndpoint, kHash, kHost, kIsolated, kIssuer, kKeys, kKubelet, kLag, kLink, kLoss,
     kMember, kMemory, kNodes, kOnEtcd, kPermissions, kProcess, kQuarantine, kQuorum, kQuota,
-    kRedundancy, kReload, kRemoved, kRepair, kRestore, kRollout, kScheduler, kSettings, kTokens,
-    kTrial, kUnchecked, kUncheckedMember, kUncheckedRole, kUpload, kVersion, kVip, kVrrp, kWebhook,
-    kWorker,
+    kRedundancy, kReload, kRemoved, kRepair, kReplaced, kRestore, kRollout, kScheduler, kSettings,
+    kTokens, kTrial, kUnchecked, kUncheckedMember, kUncheckedRole, kUpload, kVersion, kVip, kVrrp,
+    kWebhook, kWorker,
 };
 // clang-format on
 
@@ -80,6 +80,7 @@ inline constexpr CheckRule kCheckRules[] = {
     {Check::kReload, "reload"},
     {Check::kRemoved, "removed"},
     {Check::kRepair, "repair", Gate::kMemberDown},
+    {Check::kReplaced, "replaced", Gate::kForbidsRestarts},
     {Check::kRestore, "restore"},
     {Check::kRollout, "rollout"},
     {Check::kScheduler, "scheduler"},

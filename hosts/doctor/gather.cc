@@ -18,7 +18,7 @@
 #include "hosts/system/network_probes.h"
 #include "hosts/system/own_address.h"
 #include "kvstore/admin/key_calls.h"
-#include "kvstore/admin/known_peers.h"
+#include "hosts/node/lineage.h"
 
 namespace tools {
 
@@ -80,7 +80,7 @@ class Gatherer {
         for (const auto& node : *nodes)
             members_.push_back({node.name, node, address_of(node.peer_url),
                                 address_of(node.client_url),
-                                node.is_learner ? "" : address_of(node.client_url, api.port)});
+                                node.serves_api() ? address_of(node.client_url, api.port) : ""});
         facts_.kubernetes = config.release.text();
         if (const std::string& vip = config.store.vip; !vip.empty())
             facts_.vip = net::Endpoint{vip, api.port}.to_string();
@@ -101,9 +101,7 @@ class Gatherer {
   private:
     base::Result<std::vector<ClusterNode>> find_members() const {
         auto nodes = list_nodes(host_, host_.client_url(), options_.timeout / 5);
-        const auto peers =
-            read_known_peers(host_.files().path(kKnownPeersFile)).value_or(KnownPeers());
-        for (const auto& url : peers.client_urls) {
+        for (const auto& url : host_.known_voters()) {
             if (nodes) break;
             if (auto theirs = list_nodes(host_, url, prober_.time_left() / 5))
                 nodes = std::move(theirs);
@@ -143,8 +141,8 @@ class Gatherer {
     }
 
     base::Result<TextByName> links_of(const MemberFacts& from, base::Millis timeout) const {
-        // With a VIP, each voter is a load balancer too.
-        const bool balances = !facts_.vip.empty() && !from.node.is_learner;
+        // With a VIP, each control-plane node is a load balancer too.
+        const bool balances = !facts_.vip.empty() && from.node.serves_api();
         std::vector<std::string> addresses{balances ? facts_.vip : ""};
         for (const MemberFacts& to : members_) {
             if (&to == &from || !to.process) continue;
@@ -182,7 +180,7 @@ class Gatherer {
         }
         round.finish();
         for (MemberFacts& m : members_) {
-            if (!m.report || m.node.is_learner) continue;
+            if (!m.report || !m.node.serves_api()) continue;
             m.api = address_of(m.report->api);
             m.balancer = address_of(m.report->api, kPeersPort);
             if (const auto port =
@@ -199,6 +197,7 @@ class Gatherer {
             if (m.report) round.seek(&m.links, [&] { return links_of(m, timeout); });
             if (m.node.is_learner) continue;
             round.seek(&m.quorum, [&] { return read_with_quorum(m.node.client_url, timeout); });
+            if (m.node.is_arbiter) continue;
             round.seek(&m.ready, [&] {
                 return http_get("https://" + m.api + "/readyz", host_.api_tls(), timeout);
             });
@@ -288,7 +287,7 @@ class Gatherer {
                 return ask_node<BackupReport>(host_, m.node, "backup-status", nullptr,
                                               prober_.time_left());
             });
-            if (m.node.is_learner) continue;
+            if (!m.node.serves_api()) continue;
             round.seek(&m.probe, [&, webhooks] {
                 const Webhooks known =
                     webhooks.valid() ? webhooks.get().value_or(Webhooks()) : Webhooks();
@@ -351,8 +350,8 @@ class Gatherer {
             return kubelets;
         });
         round->seek(&facts_.apiservices, [this] { return prober_.api_services(); });
-        // A standby's kubeconfig may name the standby itself.
-        if (!host_.is_standby())
+        // The kubeconfig of a standby or an arbiter may name that host itself.
+        if (host_.serves_api())
             round->seek(&facts_.endpoint, [this, nodes = backends()] {
                 return prober_.endpoint(host_.files().kubeconfig(), nodes);
             });
@@ -370,6 +369,7 @@ class Gatherer {
 Facts gather_facts(const MasterHost& host, const DoctorOptions& options) {
     const Spec settings = host.settings().value_or(Spec());
     if (settings.contains("migration-etcd-server")) return {.on_etcd = true};
+    if (const auto epoch = replaced_by(host.data_dir())) return {.successor = epoch->text()};
     return Gatherer(host, options).run(host.config().value_or(Config()));
 }
 

@@ -47,7 +47,11 @@ base::Status RollingChange::run(const std::string& command, const RollingOptions
 base::Result<std::vector<MemberState>> RollingChange::check(const std::string& command,
                                                             const RollingOptions& options) {
     if (!options.dry_run) {
-        TRY(lock_, ClusterLock::acquire(host_, command));
+        auto lock = ClusterLock::acquire(host_, command);
+        if (lock)
+            lock_ = std::move(*lock);
+        else if (!options.runs_when_full || lock.error().code != base::Code::kResourceExhausted)
+            return lock.error();
     }
     const Facts facts = gather_facts(host_, {kMaxCheckTime, true});
     const std::vector<Finding> findings = diagnose(facts).findings;
@@ -102,6 +106,7 @@ base::Status RollingChange::note_existing_faults(const std::vector<MemberState>&
 
 base::Status RollingChange::renew_lock() {
     base::Status renewed;
+    if (!lock_) return renewed;
     // An election may be in progress.
     retry_for(kMaxCheckTime, [&] {
         renewed = lock_->renew();

@@ -17,6 +17,7 @@ struct RollingOptions {
     bool dry_run = false;
     base::Millis timeout{120'000};  // for each node to become healthy
     bool resumes = false;           // continue the recorded operation
+    bool runs_when_full = false;    // without the lock, which no operation can take then
 };
 
 // Without a quorum, it returns this node's copy, and says so.

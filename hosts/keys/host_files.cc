@@ -11,6 +11,8 @@
 #include "hosts/keys/kubeconfig.h"
 #include "hosts/keys/stored_keyring.h"
 #include "net/http.h"
+#include "hosts/keys/quorum_time.h"
+#include "kvstore/admin/known_peers.h"
 
 namespace hosts {
 
@@ -169,6 +171,11 @@ base::Status HostFiles::write_keyring(std::string_view sealed) const {
     return base::write_file_atomic(path("keyring"), sealed, kSecret);
 }
 
+std::vector<std::string> HostFiles::voters() const {
+    const auto peers = tools::read_known_peers(path(tools::kKnownPeersFile));
+    return peers ? peers->client_urls : stores_;
+}
+
 base::Result<HostFiles::ToConfiguration> HostFiles::secret_keys_reader() const {
     TRY(const std::string key, cluster_key());
     TRY(const Keyring own, open_keyring());
@@ -191,7 +198,17 @@ base::Result<std::vector<std::string>> HostFiles::refresh(Keyring keyring, const
                                                           Clock::time_point now,
                                                           bool at_once) const {
     // Also without the store: a member needs a valid certificate to reach the others.
-    TRY_VOID(repair_dates(&keyring, now));
+    Keyring repaired = keyring;
+    TRY_VOID(repair_dates(&repaired, now));
+    base::Status clock;
+    const auto may_use_clock = [&] {
+        if (clock) clock = QuorumTime::measure(*this).check_not_outvoted();
+        return clock.has_value();
+    };
+    if (believed(repaired.masters) + believed(repaired.users) !=
+            believed(keyring.masters) + believed(keyring.users) &&
+        may_use_clock())
+        keyring = std::move(repaired);
     std::vector<std::string> written;
     const auto write = [&](const std::string& file, const std::string& content,
                            unsigned mode) -> base::Status {
@@ -216,6 +233,7 @@ base::Result<std::vector<std::string>> HostFiles::refresh(Keyring keyring, const
         if (!at_once && own && !is_due(*cas, *own, spec, now) &&
             !is_certificate_revoked(keyring, *own))
             continue;
+        if (!may_use_clock()) break;
         TRY(const net::KeyPair pair, issue(*cas, spec));
         TRY_VOID(write(file, pair.key + pair.certificate, kSecret));
     }
@@ -224,7 +242,8 @@ base::Result<std::vector<std::string>> HostFiles::refresh(Keyring keyring, const
                             current->find(host.api_url) != std::string::npos &&
                             !is_kubeconfig_revoked(keyring, *current);
     TRY_VOID(write(revoked(), keyring.revoked.encode(), kSecret));
-    if (is_current) return written;
+    if (is_current && clock) return written;
+    if (!may_use_clock()) return clock.error();
     net::CertificateSpec admin;
     admin.common_name = kAdminUser;
     admin.organizations = {keyring.admin_group};

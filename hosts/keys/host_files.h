@@ -65,13 +65,19 @@ class HostFiles {
     base::Result<Keyring> open_keyring() const;
     base::Status write_keyring(std::string_view sealed) const;
 
+    // The client URLs of the other voters, as this host's member has last saved them. On a host
+    // without a member, those that set_stores() has named.
+    std::vector<std::string> voters() const;
+    void set_stores(std::vector<std::string> client_urls) { stores_ = std::move(client_urls); }
+
     // For an API server: turns the keyring in the datastore into an EncryptionConfiguration. The
     // function reads files only if the cluster key has been replaced. Any thread.
     using ToConfiguration = std::function<base::Result<std::string>(std::string_view sealed)>;
     base::Result<ToConfiguration> secret_keys_reader() const;
 
     // Makes the other files what the keyring says: certificates only when they are due, or all with
-    // `at_once`. Answers the names of those that were written.
+    // `at_once`. Answers the names of those that were written. If the voters' clocks outvote this
+    // host's (quorum_time.h), it writes everything but certificates, and then fails.
     base::Result<std::vector<std::string>> refresh(Keyring keyring, const HostIdentity& host,
                                                    const Lifetimes& lifetimes,
                                                    Clock::time_point now,
@@ -79,6 +85,7 @@ class HostFiles {
 
   private:
     std::string directory_;
+    std::vector<std::string> stores_;
 };
 
 // The text of a cluster.key, also as an editor or a password manager returns it.

@@ -11,6 +11,7 @@
 #include "hosts/keys/key_handover.h"
 #include "hosts/coordination/put_at.h"
 #include "hosts/keys/stored_keyring.h"
+#include "hosts/keys/quorum_time.h"
 
 namespace hosts {
 
@@ -68,7 +69,9 @@ base::Status refresh_from(const Keyring& keyring, const KeeperOptions& options) 
 
 base::Result<std::int64_t> refresh(const KeeperOptions& options) {
     TRY(const Keyring keyring, options.files.open_keyring());
-    TRY_VOID(refresh_from(keyring, options));
+    // The Keeper reports a wrong clock, and tries again.
+    if (const auto done = refresh_from(keyring, options); !done && !is_wrong_clock(done.error()))
+        return done.error();
     return keyring.serial;
 }
 
@@ -109,8 +112,12 @@ base::Awaitable<void> Keeper::run() {
         if (done) done = report_serial(*keyring, options_.files);
         if (!done && !tasks_.stopping())
             LOG_ERROR("keys", "cannot renew this node's certificates: {}", done.error().message);
+        if (!done && is_wrong_clock(done.error())) clock_ = done;
+        base::report_attempt(base::ConditionType::kClock, "", clock_);
         if (done) retry.succeeded();
-        const Millis wait = done ? pause : retry.failed(done.error().message);
+        const Millis wait = !std::exchange(clock_, {}) ? std::min(pause, Millis(5000))
+                            : done                     ? pause
+                                                       : retry.failed(done.error().message);
         if (auto slept = co_await wait_for_change(wait); !slept) co_return;
     }
 }
@@ -128,6 +135,15 @@ base::Task<void> Keeper::wait_for_change(base::Millis pause) {
         co_return base::Status();
     co_return co_await wait_for_keys(store_.get(), request, found->header().revision(),
                                      pause - kLeast);
+}
+
+base::Result<bool> Keeper::renew_by_quorum_time(Keyring* keyring) {
+    Keyring renewed = *keyring;
+    TRY(const bool is_due, renew(&renewed, options_.lifetimes, Clock::now()));
+    if (is_due) clock_ = QuorumTime::measure(options_.files).check_confirmed();
+    if (!is_due || !clock_) return false;
+    *keyring = std::move(renewed);
+    return true;
 }
 
 base::Task<Keyring> Keeper::follow() {
@@ -165,7 +181,7 @@ base::Task<Keyring> Keeper::follow() {
     if (kv.value() != own && !lacks_keys) CO_TRY_VOID(options_.files.write_keyring(kv.value()));
     if (cluster_key != saved_key && !lacks_keys)
         CO_TRY_VOID(replace_cluster_key(options_.files, cluster_key, keyring->serial));
-    CO_TRY(const bool is_new, renew(&*keyring, options_.lifetimes, Clock::now()));
+    CO_TRY(const bool is_new, renew_by_quorum_time(&*keyring));
     if (!is_new && !lacks_keys) co_return std::move(*keyring);
     CO_TRY(std::string sealed, seal_keyring(*keyring, cluster_key));
     const auto is_ours = co_await replace(store_.get(), sealed, kv.mod_revision());

@@ -43,6 +43,8 @@ class Keeper {
     // Brings the host's keyring and the store's together. The store may be away: then the host's
     // own will do.
     base::Task<Keyring> follow();
+    // As renew(), but only if a quorum confirms this host's clock.
+    base::Result<bool> renew_by_quorum_time(Keyring* keyring);
     // Returns after `pause`, or soon after the keyring in the datastore has changed.
     base::Task<void> wait_for_change(base::Millis pause);
 
@@ -51,6 +53,7 @@ class Keeper {
     std::int64_t started_at_serial_;
     std::int64_t seen_revision_ = 0;  // of the keyring that follow() has last read
     std::string cluster_key_;         // as last read: revocations must outlive its file
+    base::Status clock_;              // why the current round has withheld a change
     base::Timer meanwhile_;
     base::TaskGroup tasks_;
 };

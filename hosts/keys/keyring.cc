@@ -86,6 +86,9 @@ void read_optional_fields(const json::object& root, Keyring* out) {
     if (root.contains("generation")) out->generation = root.at("generation").as_int64();
     out->admin_group = root.at("adminGroup").as_string();
     out->revoked = net::Revocations::decode(root.at("revoked").as_string()).value();
+    if (root.contains("revokedUsers"))
+        for (const auto& [entry, user] : root.at("revokedUsers").as_object())
+            out->revoked_users[entry] = base::base64_decode(user.as_string()).value_or("");
     out->serial = root.at("serial").as_int64();
     out->restart_serial = root.at("restartSerial").as_int64();
     out->is_adopted = root.at("adopted").as_bool();
@@ -193,12 +196,16 @@ base::Result<Keyring> make_keyring(const Lifetimes& lifetimes) {
 }
 
 base::Result<std::string> seal_keyring(const Keyring& k, std::string_view cluster_key) {
+    json::object revoked_users;  // a name need not be UTF-8
+    for (const auto& [entry, user] : k.revoked_users)
+        revoked_users[entry] = base::base64_encode(user);
     const json::object text{
         {cluster_cas_field(k.secrets.mode != SecretKeys::Mode::kOff), to_json(k.masters)},
         {"secrets", to_json(k.secrets)},
         {user_cas_field(k), to_json(k.users)},
         {"adminGroup", k.admin_group},
         {"revoked", k.revoked.encode()},
+        {"revokedUsers", std::move(revoked_users)},
         {"serial", k.serial},
         {"generation", k.generation},
         {"restartSerial", k.restart_serial},

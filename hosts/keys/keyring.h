@@ -12,6 +12,7 @@
 #include <string>
 #include <string_view>
 #include <vector>
+#include <map>
 
 #include "base/result.h"
 #include "hosts/keys/secret_keys.h"
@@ -55,6 +56,8 @@ struct Keyring {
     std::string admin_group = "system:masters";  // of admin.kubeconfig
 
     net::Revocations revoked;
+    // The user of each of its entries, which have only digests. Earlier releases drop this.
+    std::map<std::string, std::string> revoked_users;
     std::int64_t serial = 0;          // counts the steps of revocations, which nodes never undo
     std::int64_t restart_serial = 0;  // a server that started with a lower serial restarts
     std::string handover;             // of the current cluster key (key_handover.h); not sealed

@@ -8,6 +8,7 @@ sources += files(
   'key_handover.cc',
   'keyring.cc',
   'kubeconfig.cc',
+  'quorum_time.cc',
   'secret_keys.cc',
   'secret_rotation.cc',
   'serving_certificate.cc',

@@ -46,7 +46,8 @@ Membership::Membership(const pb::MemberListResponse& list)
     for (const auto& m : list.members())
         nodes.push_back({m.name().empty() ? fmt::format("{:x}", m.id()) : m.name(),
                          m.clienturls().empty() ? "" : m.clienturls(0),
-                         m.peerurls().empty() ? "" : m.peerurls(0), m.id(), m.islearner()});
+                         m.peerurls().empty() ? "" : m.peerurls(0), m.id(), m.islearner(),
+                         m.isarbiter()});
 }
 
 const ClusterNode* Membership::find(std::string_view name_or_id) const {
@@ -78,24 +79,6 @@ base::Status remove_member(const Target& store, std::uint64_t id) {
     return done.error().with_context(
         is_decided ? "the removal of the member is not confirmed, see coxctl member list"
                    : "the other members would have no quorum, see coxctl doctor");
-}
-
-base::Status update_peer_url(const MasterHost& host) {
-    TRY(const Target known, host_target(host));
-    TRY(const auto list, known_members(known));
-    // Its own master, which the others do not hear, comes last: it may be the only one.
-    std::vector<std::string> urls;
-    pb::MemberUpdateRequest request;
-    request.add_peerurls(host.peer_url());
-    for (const ClusterNode& node : list.nodes)
-        if (node.name == host.name())
-            request.set_id(node.id);
-        else if (!node.is_learner && !node.client_url.empty())
-            urls.push_back(node.client_url);
-    urls.push_back(host.client_url());
-    TRY(const Target store, host_target(host, std::move(urls)));
-    TRY_VOID(store.call(request));
-    return {};
 }
 
 base::Status confirm_client_url(const MasterHost& host) {

@@ -48,8 +48,6 @@ auto call_despite(const base::Error& transient, base::Millis patience, const Tar
 }
 
 base::Status remove_member(const Target& store, std::uint64_t id);
-// Tells the cluster where this host's master listens to the others.
-base::Status update_peer_url(const MasterHost& host);
 // Whether the cluster tells its clients where this host's master listens to them; NotFound.
 base::Status confirm_client_url(const MasterHost& host);
 

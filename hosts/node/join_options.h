@@ -16,8 +16,7 @@ struct JoinOptions {
     std::string ca_hash;   // digest of the cluster's authority
     std::string replaces;  // a master that is gone, whose place this one takes; "": none
     bool force = false;    // replace it even if it responds
-    // Follows the store without a vote, and serves nobody.
-    bool standby = false;
+    NodeRole role = NodeRole::kServer;
     bool dry_run = false;  // say what would be done
     // A last check before the member is added, with its files written and the cluster's API.
     std::function<base::Status(const MasterHost&, const ApiEndpoint&)> check{};

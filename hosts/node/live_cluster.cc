@@ -5,7 +5,6 @@
 
 #include "hosts/node/host_store.h"
 #include "hosts/system/http_call.h"
-#include "kvstore/admin/known_peers.h"
 
 namespace tools {
 
@@ -20,10 +19,9 @@ bool is_api_ready(const net::Endpoint& endpoint, base::Millis timeout) {
 }
 
 std::set<std::string> remembered_members(const MasterHost& host) {
-    const std::vector<std::string> own = host.stores();
-    std::set<std::string> out(own.begin(), own.end());
-    if (const auto peers = read_known_peers(host.files().path(kKnownPeersFile)))
-        out.insert(peers->client_urls.begin(), peers->client_urls.end());
+    const std::vector<std::string> others = host.known_voters();
+    std::set<std::string> out(others.begin(), others.end());
+    out.insert(host.client_url());
     return out;
 }
 

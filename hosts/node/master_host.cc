@@ -162,7 +162,10 @@ base::Result<MasterHost> MasterHost::open(const std::string& directory) {
     o.api_port = api.port;
     if (is_everywhere(api.host)) o.api_wildcard = api.host;
     o.lifetimes = config.lifetimes;
-    if (config.standby) o.follows = config.store.join;
+    if (config.standby && config.arbiter)
+        return base::invalid_argument(file + ": a node cannot be both a standby and an arbiter");
+    if (!config.serves_api()) o.role = config.standby ? NodeRole::kStandby : NodeRole::kArbiter;
+    o.joined_at = config.store.join;
     return MasterHost(std::move(o));
 }
 
@@ -192,9 +195,14 @@ base::Status MasterHost::check_listen_address() const {
 }
 
 std::vector<std::string> MasterHost::stores() const {
-    std::vector<std::string> out = options_.follows.value_or(std::vector<std::string>());
+    std::vector<std::string> out = is_standby() ? known_voters() : std::vector<std::string>();
     out.insert(out.begin(), client_url());
     return out;
+}
+
+std::vector<std::string> MasterHost::known_voters() const {
+    const auto peers = read_known_peers(files_.path(kKnownPeersFile));
+    return peers ? peers->client_urls : options_.joined_at;
 }
 
 std::string MasterHost::url(std::uint16_t port) const {
@@ -214,10 +222,11 @@ net::ClientTls MasterHost::api_tls() const {
     return out;
 }
 
-base::Status MasterHost::check_not_standby() const {
-    if (!is_standby()) return {};
+base::Status MasterHost::check_serves_api() const {
+    if (serves_api()) return {};
     return base::invalid_argument(
-        "this host is a standby; run the command on a control-plane node");
+        fmt::format("this host is {}; run the command on a control-plane node",
+                    is_standby() ? "a standby" : "an arbiter"));
 }
 
 hosts::HostIdentity MasterHost::identity(const hosts::Keyring& keyring) const {
@@ -314,9 +323,9 @@ base::Status MasterHost::set_address(const std::string& address) {
     return written ? base::Status() : written.error();
 }
 
-base::Status MasterHost::end_standby() {
-    options_.follows.reset();
-    return set_lines({{"standby", ""}});
+base::Status MasterHost::become_server() {
+    options_.role = NodeRole::kServer;
+    return set_lines({{"standby", ""}, {"arbiter", ""}});
 }
 
 base::Status MasterHost::forget() const {

@@ -18,6 +18,12 @@ namespace tools {
 
 inline constexpr const char* kHostDirectory = "/etc/coxswain";
 
+enum class NodeRole : std::uint8_t {
+    kServer,
+    kStandby,  // replicates without a vote, and serves no API
+    kArbiter,  // votes, and serves no API
+};
+
 struct HostOptions {
     std::string directory = kHostDirectory;
     std::string state;    // data, log; default: /var/lib/coxswain, or below another --dir
@@ -29,8 +35,8 @@ struct HostOptions {
     hosts::Lifetimes lifetimes;
     bool replaces_api_server = false;  // so that api_port may still be in use
     std::string api_wildcard;          // if set, the API listens on it instead of `address`
-    // Of a host that follows without a vote: client URLs of the masters when it began.
-    std::optional<std::vector<std::string>> follows;
+    NodeRole role = NodeRole::kServer;
+    std::vector<std::string> joined_at;  // the client URLs of the voters when it joined
 };
 
 // In the host's directory: with what it last asked to join. Whoever asks again with the same has
@@ -69,8 +75,12 @@ class MasterHost {
     std::string peer_url() const { return url(options_.peer_port); }
     // Where the store answers: here, and for a standby, which answers little, at the masters'.
     std::vector<std::string> stores() const;
-    bool is_standby() const { return options_.follows.has_value(); }
-    base::Status check_not_standby() const;
+    // The client URLs of the other voters, as far as this host knows without its member.
+    std::vector<std::string> known_voters() const;
+    bool is_standby() const { return options_.role == NodeRole::kStandby; }
+    bool is_arbiter() const { return options_.role == NodeRole::kArbiter; }
+    bool serves_api() const { return options_.role == NodeRole::kServer; }
+    base::Status check_serves_api() const;
     const std::string& state() const { return options_.state; }
     std::string data_dir() const { return options_.state + "/data"; }
     // For the files and logs of `coxctl vip`.
@@ -94,8 +104,8 @@ class MasterHost {
     void set_api_wildcard(std::string wildcard) { options_.api_wildcard = std::move(wildcard); }
     // Changes where this stopped master listens, and its certificate.
     base::Status set_address(const std::string& address);
-    // From its next start on a stopped standby is a master like others.
-    base::Status end_standby();
+    // From its next start on, a stopped standby or arbiter is a control-plane node like others.
+    base::Status become_server();
     // Starts the process, and sees to it that it starts with the host, where systemd runs.
     base::Status start() const;
     base::Status stop() const;

@@ -17,6 +17,7 @@
 #include "hosts/settings/config_lines.h"
 #include "hosts/settings/settings.h"
 #include "hosts/system/http_call.h"
+#include "hosts/node/lineage.h"
 
 namespace tools {
 
@@ -202,9 +203,10 @@ base::Status MasterHost::set_vip_service(bool is_wanted) const {
 }
 
 base::Status MasterHost::start() const {
+    TRY_VOID(check_not_replaced(data_dir()));
     TRY_VOID(start_server());
     TRY(const Config values, config());
-    return set_vip_service(!is_standby() && !values.store.vip.empty());
+    return set_vip_service(serves_api() && !values.store.vip.empty());
 }
 
 base::Status MasterHost::start_server() const {
@@ -255,10 +257,12 @@ base::Status MasterHost::wait_ready(base::Millis timeout) const {
     (void)base::sync_directory(state());
     const auto until = began + timeout + kFsyncs * (std::chrono::steady_clock::now() - began);
     // A standby has no API, and its store is never ready for clients.
-    const std::string health = is_standby() ? client_url() + "/livez" : api_url() + "/readyz";
+    const std::string health = serves_api()   ? api_url() + "/readyz"
+                               : is_standby() ? client_url() + "/livez"
+                                              : client_url() + "/readyz/linearizable_read";
     for (;;) {
-        const auto ready =
-            http_call(health, is_standby() ? tls().client() : api_tls(), kCallTimeout);
+        const auto ready = http_call(health, serves_api() ? api_tls() : tls().client(), kCallTimeout);
+        TRY_VOID(check_not_replaced(data_dir()));
         if (ready && ready->status == 200) return {};
         if (!has_systemd() && daemon().pid() == 0)
             return base::unavailable("the control plane exited: " + last_words());

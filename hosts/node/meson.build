@@ -5,6 +5,7 @@ sources += files(
   'host_api.cc',
   'host_store.cc',
   'join_options.cc',
+  'lineage.cc',
   'live_cluster.cc',
   'master_host.cc',
   'master_service.cc',

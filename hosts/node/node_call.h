@@ -31,6 +31,9 @@ struct ClusterNode {
     std::string peer_url;
     std::uint64_t id = 0;
     bool is_learner = false;
+    bool is_arbiter = false;
+
+    bool serves_api() const { return !is_learner && !is_arbiter; }
 };
 
 // The members by name, as the one at `client_url` knows them.

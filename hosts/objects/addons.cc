@@ -164,7 +164,7 @@ base::Result<std::map<std::string, std::string>> addon_values(const MasterHost& 
 }
 
 base::Status install_addons(const MasterHost& host, const AddonOptions& options) {
-    TRY_VOID(host.check_not_standby());
+    TRY_VOID(host.check_serves_api());
     TRY(const auto addons, chosen_addons(host, options));
     if (!options.image.empty() && !options.repository.empty())
         return base::invalid_argument("pass either --image-repository or --image");
@@ -205,7 +205,7 @@ base::Status install_addons(const MasterHost& host, const AddonOptions& options)
 }
 
 base::Status upgrade_addons(const MasterHost& host, const AddonOptions& options) {
-    TRY_VOID(host.check_not_standby());
+    TRY_VOID(host.check_serves_api());
     TRY(const auto addons, chosen_addons(host, options));
     std::vector<ImageChange> changes;
     for (const Addon& addon : addons) {

@@ -15,6 +15,7 @@
 #include "hosts/system/progress.h"
 #include "hosts/system/table.h"
 #include "kvstore/admin/key_calls.h"
+#include "hosts/keys/quorum_time.h"
 
 namespace tools {
 
@@ -33,7 +34,7 @@ struct TokenRow {
 };
 
 base::Result<std::vector<TokenRow>> list_tokens(const MasterHost& host) {
-    TRY_VOID(host.check_not_standby());
+    TRY_VOID(host.check_serves_api());
     TRY(const Target target, host_target(host));
     StoreSession store(target);
     std::vector<TokenRow> out;
@@ -139,7 +140,13 @@ base::Status delete_all_tokens(const MasterHost& host) {
 base::Status print_kubeconfig(const MasterHost& host, const KubeconfigRequest& request) {
     TRY(const net::CertificateSpec spec, user_certificate_spec(request));
     TRY(const hosts::Keyring keyring, host.files().open_keyring());
+    TRY_VOID(hosts::QuorumTime::measure(host.files()).check_not_outvoted());
     TRY(const net::KeyPair pair, hosts::issue(keyring.users, spec));
+    TRY(const auto info, net::parse_certificate(pair.certificate));
+    if (keyring.revoked.contains(request.user, "", hosts::Clock::to_time_t(info.not_before)))
+        return base::Error(base::Code::kFailedPrecondition,
+                           "by this host's clock, a revocation of that user also covers a new "
+                           "certificate; coxctl revoke list shows until when");
     return print_user_kubeconfig(host.identity(keyring).api_url, hosts::believed(keyring.api_cas()),
                                  pair);
 }

@@ -82,12 +82,12 @@ base::Result<std::string> api_wildcard_of(const MasterHost& host, const std::str
 }
 
 base::Status write_files(MasterHost& host, const hosts::JoinAnswer& answer,
-                         const std::string& key, bool standby) {
+                         const std::string& key) {
     TRY(const hosts::Keyring keyring, hosts::open_keyring(answer.keyring, answer.cluster_key));
     std::string how = "join:";
     for (const auto& url : answer.stores)
         how += "\n  - " + url;
-    how += standby ? "\nstandby: true\n" : "\n";
+    how += host.is_standby() ? "\nstandby: true\n" : host.is_arbiter() ? "\narbiter: true\n" : "\n";
     TRY_VOID(base::write_file_atomic(host.files().master(), key + answer.certificate, 0600));
     TRY_VOID(host.write(keyring, answer.cluster_key, how));
     TRY(const Config config, host.config());
@@ -144,7 +144,7 @@ base::Result<std::uint64_t> add_member(const MasterHost& host, const JoinOptions
     }
     pb::MemberAddRequest request;
     request.add_peerurls(host.peer_url());
-    request.set_islearner(options.standby);
+    request.set_islearner(host.is_standby());
     const auto until = std::chrono::steady_clock::now() + kReadyTimeout;
     for (;;) {
         const auto added = store.call(request);
@@ -207,7 +207,7 @@ void describe(const MasterHost& host, const JoinOptions& options, const std::str
         "add {} to the datastore{}{}\n"
         "{}\n",
         api, host.files().directory(), host.config_file(), host.peer_url(),
-        options.standby ? " as a learner" : "",
+        host.is_standby() ? " as a learner" : host.is_arbiter() ? " as an arbiter" : "",
         options.replaces.empty() ? "" : ", replacing " + options.replaces, host.describe_start());
 }
 
@@ -216,16 +216,16 @@ void describe(const MasterHost& host, const JoinOptions& options, const std::str
 base::Status join_host(const JoinOptions& options) {
     TRY(const std::string api, api_url_of(options));
     HostOptions wanted = options.host;
-    if (options.standby) wanted.follows.emplace();
+    wanted.role = options.role;
     TRY(MasterHost host, MasterHost::plan(std::move(wanted), {}, api));
     TRY(const ApiEndpoint verified, verify_cluster(options));
     const std::string& authority = verified.tls.ca.pem;
     say("{} at {} {} the cluster at {}", host.name(), host.address(),
-        options.standby ? "is becoming a standby of" : "is joining", api);
+        host.is_standby() ? "is becoming a standby of" : "is joining", api);
     if (options.dry_run) return describe(host, options, api), base::Status();
     TRY(const net::CertificateRequest own, own_request(host));
     TRY(const hosts::JoinAnswer answer, ask(host, api, options.token, authority, own));
-    auto done = write_files(host, answer, own.key, options.standby);
+    auto done = write_files(host, answer, own.key);
     // Before the member is added: the cluster's settings may name files that this host lacks.
     if (done) done = check_config(host.config_file());
     if (done && options.check) done = options.check(host, {api, host.api_tls()});
@@ -245,7 +245,7 @@ base::Status join_host(const JoinOptions& options) {
     TRY_VOID(wait_until_known(host, store, *id));
     // As its files have it now, which tell where the masters are.
     TRY(const MasterHost made, MasterHost::open(host.files().directory()));
-    TRY_VOID(options.standby ? wait_until_it_follows(made, kReadyTimeout)
+    TRY_VOID(made.is_standby() ? wait_until_it_follows(made, kReadyTimeout)
                              : made.wait_ready(kReadyTimeout));
     ::unlink(host.files().path(kJoining).c_str());
     return {};

@@ -50,7 +50,7 @@ base::Status add_upgrade_hazards(const MasterHost& host, api::Release target, ba
 }
 
 base::Status upgrade_kubernetes(const MasterHost& host, const UpgradeOptions& options) {
-    TRY_VOID(host.check_not_standby());
+    TRY_VOID(host.check_serves_api());
     const auto target = api::parse_release(options.kubernetes);
     if (!target) return target.error().with_context("--kubernetes");
     RolloutOptions rollout{options};

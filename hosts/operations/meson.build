@@ -3,6 +3,7 @@ sources += files(
   'credentials.cc',
   'join_host.cc',
   'kubernetes_upgrade.cc',
+  'leave_host.cc',
   'plan.cc',
   'recovery.cc',
   'remote_snapshots.cc',

@@ -24,6 +24,9 @@
 #include "kvstore/backup/salvage.h"
 #include "kvstore/backup/snapshot_file.h"
 #include "kvstore/proto/rpc.pb.h"
+#include "hosts/node/lineage.h"
+#include "kvstore/backup/snapshot_origin.h"
+#include "kvstore/admin/member_id.h"
 
 namespace tools {
 
@@ -51,11 +54,42 @@ base::Result<std::int64_t> revision_bump(const std::string& snapshot) {
     return now > summary.revision ? now - summary.revision : kLostRevisions;
 }
 
+// What a new cluster adds to the data of the old one.
+struct Succession {
+    std::uint64_t cluster = 0;
+    std::string lineage;  // as JSON
+};
+
+// `next` has the command, and the members of the cluster of which `snapshot` was taken.
+base::Result<Succession> seal_epoch(const MasterHost& host, const std::string& snapshot, Epoch next,
+                                    bool is_drill = false) {
+    TRY(const std::string text, value_in(snapshot, kLineageKey));
+    TRY(Lineage lineage, Lineage::decode(text));
+    const std::uint64_t cluster = stable_id(base::random_bytes(16));
+    next.cluster = fmt::format("{:x}", cluster);
+    next.node = host.name();
+    next.client_url = host.client_url();
+    next.time = std::time(nullptr);
+    if (const auto successor = replaced_by(host.data_dir())) {
+        next.number = successor->number + 1;
+        next.former_members.push_back(successor->client_url);
+    }
+    TRY(const std::string key, host.files().cluster_key());
+    TRY_VOID(lineage.extend(std::move(next), key, is_drill));
+    return Succession{cluster, json_of(lineage)};
+}
+
 // This host's data from a snapshot, as those of a cluster of its own: members of the one that was
 // are refused by it, and refuse it.
 base::Status make_data(const MasterHost& host, const std::string& file,
-                       const std::string& data_dir) {
+                       const std::string& data_dir, const Succession& succession) {
     RestoreRequest request;
+    request.cluster_id = succession.cluster;
+    if (!succession.lineage.empty())
+        request.tail = [&](const kvstore::SnapshotSummary& summary) {
+            return replacing_tail(file, kLineageKey, {{kLineageKey, succession.lineage}},
+                                  summary.revision);
+        };
     request.file = file;
     request.name = host.name();
     request.token = base::hex_encode(base::random_bytes(8));
@@ -90,6 +124,13 @@ base::Status start_and_tell(const MasterHost& host, const RecoveryOptions& flags
     return {};
 }
 
+void name_old_members(const std::set<std::string>& urls) {
+    for (const std::string& url : urls)
+        say("the member at {} belongs to the old cluster. It stops as soon as this cluster reaches "
+            "it, unless it runs an earlier release; run coxctl leave --force there",
+            url);
+}
+
 // --- recover
 
 base::Status check_quorum_is_lost(const MasterHost& host, const std::set<std::string>& urls) {
@@ -101,26 +142,18 @@ base::Status check_quorum_is_lost(const MasterHost& host, const std::set<std::st
                            "a healthy node, then run the printed command on the new host");
 }
 
-base::Result<kvstore::Salvaged> salvage_data(const MasterHost& host) {
-    TRY_VOID(install_committed_restore(host.data_dir()));  // of an interrupted run
-    TRY(const std::string text, base::read_file(host.data_dir() + "/identity"));
-    TRY(const Identity identity, decode_identity(text));
-    TRY(const auto ours, base::PlaceInUse::claim(host.data_dir()));
-    kvstore::SalvageOptions options;
-    options.directory = host.data_dir();
-    options.cluster_id = identity.cluster;
-    options.id = raft::NodeId(identity.id);
-    options.snapshots = {host.state(), "recovered", 0};
-    return kvstore::salvage(options);
-}
-
 // The old files stay in place until the new ones are complete, so an interruption loses nothing.
-base::Status replace_data(const MasterHost& host, const kvstore::Salvaged& kept) {
+base::Status replace_data(const MasterHost& host, const kvstore::Salvaged& kept,
+                          const std::set<std::string>& old_members) {
+    TRY(const Succession succession,
+        seal_epoch(host, kept.file,
+                   {.command = host.is_standby() ? "coxctl standby promote" : "coxctl recover",
+                    .former_members = {old_members.begin(), old_members.end()}}));
     std::error_code ec;
     const fs::path data = fs::canonical(host.data_dir(), ec);
     const std::string old = data.string() + "-" + now_text();
     if (!ec && !is_mount_point(data) && fs::create_directory(old, data, ec)) {
-        const base::Status made = make_data(host, kept.file, old);
+        const base::Status made = make_data(host, kept.file, old, succession);
         if (made &&
             ::renameat2(AT_FDCWD, old.c_str(), AT_FDCWD, data.c_str(), RENAME_EXCHANGE) == 0) {
             say("moved the old data to {}; delete it once the cluster is healthy", old);
@@ -130,7 +163,7 @@ base::Status replace_data(const MasterHost& host, const kvstore::Salvaged& kept)
         TRY_VOID(made);
     }
     say("{} cannot be moved, so only the snapshot keeps the old data", host.data_dir());
-    return make_data(host, kept.file, host.data_dir());
+    return make_data(host, kept.file, host.data_dir(), succession);
 }
 
 // A restore drill must not take the VIP from the running cluster.
@@ -145,6 +178,29 @@ base::Status check_vip_is_unused(const hosts::Keyring& keyring, std::uint16_t po
     return base::Error(base::Code::kFailedPrecondition,
                        "a running cluster serves the VIP " + vip.host +
                            "; stop its nodes first, or run coxctl restore --in-place on one");
+}
+
+// The host has its certificates. A copy of a cluster that still serves must not replace it.
+base::Status restore_successor(const MasterHost& host, const RecoveryOptions& flags) {
+    TRY(const auto origin, kvstore::SnapshotOrigin::read(flags.file));
+    std::set<std::string> old_members(origin.client_urls.begin(), origin.client_urls.end());
+    old_members.erase(host.client_url());
+    const auto live = flags.is_drill || old_members.empty()
+                          ? std::nullopt
+                          : find_live_cluster(host, old_members, kQuorumTimeout);
+    const bool is_drill = flags.is_drill || live;
+    TRY(const Succession succession,
+        seal_epoch(host, flags.file,
+                   {.command = "coxctl restore",
+                    .former_members = {old_members.begin(), old_members.end()}},
+                   is_drill));
+    TRY_VOID(make_data(host, flags.file, host.data_dir(), succession));
+    if (live)
+        say("warning: the snapshot's cluster still serves at {}, so this is a drill: both clusters "
+            "accept writes",
+            *live);
+    if (!is_drill) name_old_members(old_members);
+    return {};
 }
 
 }  // namespace
@@ -165,8 +221,21 @@ std::string safety_snapshot_path(const MasterHost& host, std::string_view change
     return fmt::format("{}/before-{}-{}.db", host.state(), change, now_text());
 }
 
+base::Result<kvstore::Salvaged> salvage_data(const MasterHost& host, const std::string& name) {
+    TRY_VOID(install_committed_restore(host.data_dir()));  // of an interrupted run
+    TRY(const std::string text, base::read_file(host.data_dir() + "/identity"));
+    TRY(const Identity identity, decode_identity(text));
+    TRY(const auto ours, base::PlaceInUse::claim(host.data_dir()));
+    kvstore::SalvageOptions options;
+    options.directory = host.data_dir();
+    options.cluster_id = identity.cluster;
+    options.id = raft::NodeId(identity.id);
+    options.snapshots = {host.state(), name, 0};
+    return kvstore::salvage(options);
+}
+
 base::Status restore_data(const MasterHost& host, const std::string& snapshot) {
-    return make_data(host, snapshot, host.data_dir());
+    return make_data(host, snapshot, host.data_dir(), {});
 }
 
 base::Status recover(const RecoveryOptions& flags) {
@@ -174,6 +243,10 @@ base::Status recover(const RecoveryOptions& flags) {
     TRY_VOID(check_replaceable(host.data_dir()));
     const std::set<std::string> remembered = remembered_members(host);
     if (!flags.force) {
+        if (const auto successor = replaced_by(host.data_dir()))
+            return base::Error(base::Code::kFailedPrecondition,
+                               successor->text() + ". Recover from a node of that cluster, or add "
+                                                   "--force to replace it with this node's data");
         TRY_VOID(check_quorum_is_lost(host, remembered));
         const Facts facts = gather_facts(host, {kQuorumTimeout, true});
         if (const std::string hazard = recovery_hazard(facts, host.name()); !hazard.empty())
@@ -188,7 +261,7 @@ base::Status recover(const RecoveryOptions& flags) {
     }
     const bool ran = host.runs();
     TRY_VOID(host.stop());
-    auto kept = salvage_data(host);
+    auto kept = salvage_data(host, "recovered");
     // The data may name more members than the host directory.
     if (kept && !flags.force) {
         std::set<std::string> others;
@@ -208,23 +281,19 @@ base::Status recover(const RecoveryOptions& flags) {
                            "this standby has not received the cluster's data; restore a snapshot "
                            "with coxctl restore");
     if (kept) say("saved this node's data up to revision {} in {}", kept->revision, kept->file);
-    base::Status done = kept ? replace_data(host, *kept) : base::Status(kept.error());
+    // After an interrupted run, only the host directory names them.
+    std::set<std::string> old_members = remembered;
+    for (const auto& m : kept ? kept->members : std::vector<kvstore::Member>())
+        if (m.name != host.name()) old_members.insert(m.client_urls.begin(), m.client_urls.end());
+    old_members.erase(host.client_url());
+    base::Status done = kept ? replace_data(host, *kept, old_members) : base::Status(kept.error());
     if (!done) {
         if (ran) (void)host.start();
         return done.error().with_context(kept ? "recovery failed; correct this and run it again"
                                               : "recovery failed and nothing was changed");
     }
-    // After an interrupted run, only the host directory names them.
-    std::set<std::string> old_members = remembered;
-    for (const auto& m : kept->members)
-        if (m.name != host.name()) old_members.insert(m.client_urls.begin(), m.client_urls.end());
-    old_members.erase(host.client_url());
-    for (const std::string& url : old_members)
-        say("the member at {} belongs to the old cluster: run coxctl leave --force there before it "
-            "starts again. Old members that regain quorum accept writes that the new cluster "
-            "never sees",
-            url);
-    if (host.is_standby()) TRY_VOID(host.end_standby());
+    name_old_members(old_members);
+    if (!host.serves_api()) TRY_VOID(host.become_server());
     return start_and_tell(host, flags);
 }
 
@@ -250,7 +319,7 @@ base::Status restore(const RecoveryOptions& flags) {
         return {};
     }
     auto written = host.write(*keyring, key, "");
-    if (written) written = make_data(host, flags.file, host.data_dir());
+    if (written) written = restore_successor(host, flags);
     if (!written) {
         (void)host.forget();
         return written;

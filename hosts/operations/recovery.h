@@ -1,11 +1,12 @@
 #pragma once
 // Disaster recovery: each function makes this host the first control-plane node of a new cluster,
 // starts it, and prints the join command for the others. The new cluster has a new ID and a higher
-// revision. If the data cannot be created, the host is left as it was. Blocking; main thread.
+// revision, and replaces the old one (hosts/node/lineage.h). If the data cannot be created, the host is left as it was. Blocking; main thread.
 
 #include <string>
 
 #include "hosts/node/master_host.h"
+#include "kvstore/backup/salvage.h"
 
 namespace tools {
 
@@ -14,6 +15,7 @@ struct RecoveryOptions {
     bool force = false;       // proceed even if the old cluster has quorum
     std::string file;         // restore: the snapshot
     std::string cluster_key;  // restore: the path of cluster.key, or its contents
+    bool is_drill = false;    // restore: the new cluster replaces none
     int masters = 3;          // planned number of control-plane nodes
     bool dry_run = false;     // only check, and print the steps
 };
@@ -28,6 +30,8 @@ base::Status restore(const RecoveryOptions& flags);
 // Only creates the data directory, for a cluster of this host alone.
 base::Status restore_data(const MasterHost& host, const std::string& snapshot);
 
+// Saves a stopped member's data as the snapshot NAME-TIME.db in the state directory.
+base::Result<kvstore::Salvaged> salvage_data(const MasterHost& host, const std::string& name);
 // Where to save the data now, before `change` replaces it or puts it at risk.
 std::string safety_snapshot_path(const MasterHost& host, std::string_view change);
 // Decodes RecoveryOptions::cluster_key.

@@ -52,7 +52,7 @@ base::Result<std::string> save_to_bucket(const Target& store, S3Options s3,
     TRY(const TemporaryDirectory scratch, make_temporary_directory(large_files_directory()));
     const std::filesystem::path file = snapshot_path(*scratch, "manual", std::time(nullptr));
     TRY_VOID(save_snapshot(store, file));
-    return upload_snapshot(bucket, file.stem(), file, *scratch);
+    return upload_snapshot(bucket, file, *scratch);
 }
 
 base::Status with_local_snapshot(RecoveryOptions options, S3Options s3,

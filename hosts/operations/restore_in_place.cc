@@ -246,7 +246,8 @@ class InPlaceRestore {
             members.push_back(json::object{{"name", node.name},
                                            {"peer", node.peer_url},
                                            {"client", node.client_url},
-                                           {"learner", node.is_learner}});
+                                           {"learner", node.is_learner},
+                                           {"arbiter", node.is_arbiter}});
         return json::object{{"keep", std::move(keep)}, {"members", std::move(members)}};
     }
 
@@ -319,7 +320,7 @@ class InPlaceRestore {
 
 base::Status restore_in_place(const RecoveryOptions& options) {
     TRY(MasterHost host, MasterHost::open(options.host.directory));
-    TRY_VOID(host.check_not_standby());
+    TRY_VOID(host.check_serves_api());
     return InPlaceRestore(options, std::move(host)).run();
 }
 

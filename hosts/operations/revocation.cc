@@ -19,6 +19,8 @@
 #include "hosts/system/progress.h"
 #include "hosts/system/retry.h"
 #include "kvstore/admin/key_calls.h"
+#include "hosts/keys/quorum_time.h"
+#include "hosts/system/table.h"
 
 namespace tools {
 
@@ -59,7 +61,7 @@ class KeyringChange {
     // With `needs_all`, a member that is down is an error unless it is in `lost`.
     static base::Result<KeyringChange> begin(const MasterHost& host, bool needs_all,
                                              const std::vector<std::string>& lost = {}) {
-        TRY_VOID(host.check_not_standby());
+        TRY_VOID(host.check_serves_api());
         TRY(const Target store, host_target(host));
         TRY(const auto list, current_members(store));
         KeyringChange out(host);
@@ -105,6 +107,11 @@ class KeyringChange {
         return apply([](hosts::Keyring*) { return base::Status(); });
     }
 
+    bool has(const std::string& client_url) const {
+        return std::ranges::any_of(members_,
+                                   [&](auto& one) { return one.member.client_url == client_url; });
+    }
+
     std::vector<std::string> public_keys() const {
         std::vector<std::string> out(members_.size());
         std::ranges::transform(members_, out.begin(), &MemberKeyring::public_key);
@@ -118,19 +125,35 @@ class KeyringChange {
     std::vector<MemberKeyring> members_;
 };
 
-base::Status revoke_certificates(const MasterHost& host, const std::string& user,
-                                 const std::function<void(net::Revocations*)>& add) {
+// `add` runs with the lock held, and returns the name of the entry that it has added.
+base::Status revoke_certificates(
+    const MasterHost& host, const std::string& user, const RollingOptions& options,
+    const std::function<base::Result<std::string>(net::Revocations*)>& add) {
     if (user.starts_with("system:coxswain:") || user == hosts::kKubeletClientUser)
         return base::invalid_argument(user +
                                       " is the control plane itself; use coxctl revoke keys");
-    TRY(const auto change, KeyringChange::begin(host, false));
-    TRY_VOID(change.apply([&add](hosts::Keyring* keyring) {
-        add(&keyring->revoked);
-        return base::Status();
-    }));
-    std::this_thread::sleep_for(kListenersReload);
-    if (user == hosts::kAdminUser) say("{} has a valid certificate", host.files().kubeconfig());
-    return {};
+    TRY_VOID(host.check_serves_api());
+    TRY_VOID(hosts::QuorumTime::measure(host.files()).check_not_outvoted());
+    std::unique_ptr<KeyringChange> members;
+    JointChange change{"coxctl revoke"};
+    change.plan = [&]() -> base::Result<std::string> {
+        TRY(const auto found, KeyringChange::begin(host, false));
+        members = std::make_unique<KeyringChange>(found);
+        net::Revocations trial;
+        TRY_VOID(add(&trial));
+        return fmt::format("add an entry for {:?} to the revocations of all members\n", user);
+    };
+    change.commit = [&]() -> base::Status {
+        TRY_VOID(members->apply([&](hosts::Keyring* keyring) -> base::Status {
+            TRY(const std::string entry, add(&keyring->revoked));
+            keyring->revoked_users[entry] = user;
+            return {};
+        }));
+        std::this_thread::sleep_for(kListenersReload);
+        if (user == hosts::kAdminUser) say("{} has a valid certificate", host.files().kubeconfig());
+        return {};
+    };
+    return run_joint_change(host, change, options);
 }
 
 base::Status check_no_workers(const MasterHost& host) {
@@ -150,7 +173,7 @@ base::Result<std::string> cluster_key_digest(const MasterHost& host) {
 base::Status run_revocation(const MasterHost& host, JointChange change,
                             const std::vector<std::string>& lost, const RollingOptions& options,
                             const std::function<base::Status(const KeyringChange&)>& commit) {
-    TRY_VOID(host.check_not_standby());
+    TRY_VOID(host.check_serves_api());
     std::unique_ptr<KeyringChange> members;
     change.restarts_members = true;
     change.plan = [&, own = change.plan]() -> base::Result<std::string> {
@@ -160,6 +183,10 @@ base::Status run_revocation(const MasterHost& host, JointChange change,
         TRY(const auto found, KeyringChange::begin(host, true, lost));
         members = std::make_unique<KeyringChange>(found);
         TRY(const std::string text, own());
+        hosts::QuorumTime time = hosts::QuorumTime::measure(host.files());
+        // Whoever has a lost node may set its clock.
+        std::erase_if(time.offsets, [&](const auto& one) { return !members->has(one.first); });
+        TRY_VOID(time.check_unanimous());
         if (!options.force) TRY_VOID(check_no_workers(host));
         return text + "restart all members without the old CAs\n";
     };
@@ -259,7 +286,8 @@ base::Status retire_old_keys(const MasterHost& host, const KeyringChange& change
 
 }  // namespace
 
-base::Status revoke_kubeconfig(const MasterHost& host, const std::string& file) {
+base::Status revoke_kubeconfig(const MasterHost& host, const std::string& file,
+                               const RollingOptions& options) {
     if (file.empty()) return base::invalid_argument("the kubeconfig's path must not be empty");
     TRY(const api::Kubeconfig config, api::read_kubeconfig(file));
     auto source = config.client.tls.value_or(net::ClientTls()).certificate;
@@ -271,22 +299,64 @@ base::Status revoke_kubeconfig(const MasterHost& host, const std::string& file) 
     }
     const auto info = net::parse_certificate(source.pem);
     if (!info) return info.error().with_context(file);
-    TRY_VOID(revoke_certificates(host, info->common_name,
-                                 [&](net::Revocations* list) { list->add_key(info->public_key); }));
-    say("revoked the certificate in {}", file);
+    TRY_VOID(revoke_certificates(host, info->common_name, options, [&](net::Revocations* list) {
+        return list->add_key(info->public_key);
+    }));
+    if (!options.dry_run) say("revoked the certificate in {}", file);
     return {};
 }
 
-base::Status revoke_user(const MasterHost& host, const std::string& user) {
+base::Status revoke_user(const MasterHost& host, const std::string& user,
+                         const RollingOptions& options) {
     if (user.empty()) return base::invalid_argument("the user's name must not be empty");
-    const std::int64_t limit = hosts::Clock::to_time_t(hosts::Clock::now() - net::kBackdating);
-    // A replacement must be dated a later second.
-    std::this_thread::sleep_for(base::Millis(1100));
-    TRY_VOID(revoke_certificates(host, user,
-                                 [&](net::Revocations* list) { list->add_user(user, limit); }));
-    say("revoked all certificates that {} had, if any. Check the name: the cluster keeps no list "
-        "of users",
-        user);
+    std::optional<hosts::Clock::time_point> until;
+    const auto add = [&](net::Revocations* list) -> base::Result<std::string> {
+        if (!until) {
+            const auto time = hosts::QuorumTime::measure(host.files());
+            TRY_VOID(time.check_confirmed());
+            // The fastest clock has dated the latest certificate. A replacement needs a later date.
+            const auto ahead = time.lead() + std::chrono::seconds(1);
+            until = hosts::Clock::now() + ahead;
+            if (!options.dry_run) std::this_thread::sleep_for(ahead + base::Millis(1100));
+        }
+        return list->add_user(user, hosts::Clock::to_time_t(*until - net::kBackdating));
+    };
+    TRY_VOID(revoke_certificates(host, user, options, add));
+    if (!options.dry_run)
+        say("revoked all certificates that {} had, if any. Check the name: the cluster keeps no "
+            "list of users",
+            user);
+    return {};
+}
+
+base::Status print_revocations(const MasterHost& host, bool as_json) {
+    TRY(hosts::Keyring keyring, stored_keyring(host));
+    Table table({"KIND", "NAME", "COVERS"});
+    json::array items;
+    const auto add = [&](const char* kind, const std::string& name, const char* field,
+                         const std::string& value, const char* label) {
+        items.push_back(json::object{{"kind", kind}, {"name", name}, {field, value}});
+        table.add(kind, name.empty() ? "(not recorded)" : fmt::format("{:?}", name), label + value);
+    };
+    for (const auto& [entry, limit] : keyring.revoked.entries()) {
+        const std::string& user = keyring.revoked_users[entry];
+        if (limit == net::Revocations::kForever)
+            add("kubeconfig", user, "publicKey", "sha256:" + entry.substr(entry.find(':') + 1),
+                "the public key ");
+        else
+            add("user", user, "issuedUntil",
+                utc_text(hosts::Clock::from_time_t(limit) + net::kBackdating),
+                "certificates issued until ");
+    }
+    for (const auto* cas : {&keyring.masters, &keyring.users, &keyring.front_proxy})
+        for (const hosts::Authority& ca : *cas) {
+            if (!ca.is_revoked) continue;
+            TRY(const auto info, net::parse_certificate(ca.pair.certificate));
+            TRY(const std::string digest, hosts::fingerprint(ca.pair.certificate));
+            add("ca", info.common_name, "fingerprint", digest, "the certificates of ");
+        }
+    fmt::print("{}", as_json ? json::serialize(json::object{{"revocations", items}}) + "\n"
+                             : table.text());
     return {};
 }
 

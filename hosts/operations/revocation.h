@@ -11,9 +11,13 @@
 namespace tools {
 
 // The client certificate of the file's current context.
-base::Status revoke_kubeconfig(const MasterHost& host, const std::string& file);
-// Every client certificate that was issued to the user until now.
-base::Status revoke_user(const MasterHost& host, const std::string& user);
+base::Status revoke_kubeconfig(const MasterHost& host, const std::string& file,
+                               const RollingOptions& options);
+// Every client certificate that was issued to the user until now, which a quorum's clocks decide.
+base::Status revoke_user(const MasterHost& host, const std::string& user,
+                         const RollingOptions& options);
+// The revoked users, certificates and CAs, as a table or as JSON. It needs a quorum.
+base::Status print_revocations(const MasterHost& host, bool as_json);
 
 // The next two need every remaining member, and restart them all. Unless `force` is set, they fail
 // with FailedPrecondition if the cluster has worker nodes, whose certificates may stop working.

@@ -300,7 +300,7 @@ base::Status print_spec_diff(const MasterHost& host, const RolloutOptions& optio
 }
 
 base::Status roll_out(const MasterHost& host, const RolloutOptions& options) {
-    TRY_VOID(host.check_not_standby());
+    TRY_VOID(host.check_serves_api());
     TRY(const RolloutOptions complete, with_file_read(options));
     if (!options.dry_run) TRY_VOID(Rollout(host, complete).make_room());
     Rollout rollout(host, complete);

@@ -48,7 +48,7 @@ SecretsCluster secrets_cluster_at(const Target& store) {
 }
 
 base::Result<SecretsCluster> open_secrets_cluster(const MasterHost& host) {
-    TRY_VOID(host.check_not_standby());
+    TRY_VOID(host.check_serves_api());
     TRY(const Target store, host_target(host));
     SecretsCluster cluster = secrets_cluster_at(store);
     TRY(cluster.cluster_key, host.files().cluster_key());
@@ -112,7 +112,7 @@ base::Status run_secrets_change(const MasterHost& host, SecretsChange change) {
 
 base::Status run_secrets_command(const MasterHost& host, const std::string& verb,
                                  const RollingOptions& options) {
-    TRY_VOID(host.check_not_standby());
+    TRY_VOID(host.check_serves_api());
     const SecretsChange kind = verb == "disable"  ? SecretsChange::kDisable
                                : verb == "rotate" ? SecretsChange::kRotate
                                                   : SecretsChange::kEnable;

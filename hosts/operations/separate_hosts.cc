@@ -20,6 +20,7 @@
 #include "hosts/system/retry.h"
 #include "hosts/system/shell.h"
 #include "kvstore/proto/rpc.pb.h"
+#include "hosts/keys/quorum_time.h"
 
 namespace tools {
 namespace {
@@ -343,6 +344,7 @@ base::Status init_separate_cluster(const SeparateClusterOptions& options) {
 }
 
 base::Status issue_process(const MasterHost& host, const ProcessRequest& request) {
+    TRY_VOID(hosts::QuorumTime::measure(host.files()).check_not_outvoted());
     TRY(const std::string output, full_directory_path("--to", request.output));
     TRY(ProcessDirectory directory, empty_process_directory(request));
     TRY(const std::string sealed, host.files().keyring());

@@ -111,7 +111,7 @@ base::Status upgrade_cluster(const MasterHost& host, const UpgradeOptions& optio
         return base::invalid_argument(
             "--to: expected the version that the new coxswain --version prints, without the "
             "program's name");
-    TRY_VOID(host.check_not_standby());
+    TRY_VOID(host.check_serves_api());
     return Upgrade(host, options).run("coxctl upgrade", options);
 }
 

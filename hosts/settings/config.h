@@ -213,6 +213,7 @@ struct Config {
     base::Millis shutdown_delay{0};
     // Only the datastore member runs, as a learner.
     bool standby = false;
+    bool arbiter = false;
     std::string role_isolation = "auto";  // or "process", "none"
     // Where the store and the API are when they are not in this process.
     std::vector<std::string> store_endpoints;
@@ -240,6 +241,7 @@ struct Config {
     // What the members' port shows and wants, and what a member shows there.
     net::TlsFiles peer_files() const;
     // Whether `server` runs the controllers and the scheduler in processes of their own.
+    bool serves_api() const { return !standby && !arbiter; }
     bool isolates_roles() const {
         return role_isolation == "process" || (role_isolation == "auto" && !host_dir.empty());
     }

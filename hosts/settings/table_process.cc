@@ -81,6 +81,11 @@ void declare_hosts(Config& c, SettingTable& table) {
          "Run as a standby: replicate the datastore as a learner and do not serve the Kubernetes "
          "API. coxctl standby sets this flag.",
          {.commands = kServer, .scope = Scope::kHost}},
+        {"arbiter",
+         toggle(c.arbiter),
+         "Run as an arbiter: vote in the datastore, lead only until another member can, and do not "
+         "serve the Kubernetes API. coxctl join --arbiter sets this flag.",
+         {.commands = kServer, .scope = Scope::kHost}},
         {"pod-network",
          one_of(c.store.pod_network, {"flannel", "external"}),
          "Pod network of the workers that coxctl sets up. \"flannel\" is built in. With "

@@ -143,6 +143,7 @@ base::Status restore_into(const std::string& directory, const RestoreRequest& fl
     options.id = raft::NodeId(member_id(flags.token, flags.name));
     options.members = std::move(members);
     options.cluster_id = [&](const kvstore::SnapshotSummary& snapshot) {
+        if (flags.cluster_id != 0) return flags.cluster_id;
         return restored_cluster_id(flags, options.members, snapshot);
     };
     options.bump_revision = flags.bump_revision;

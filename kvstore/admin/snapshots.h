@@ -25,7 +25,8 @@ struct RestoreRequest {
     bool mark_compacted = false;
     bool skip_hash_check = false;
     kvstore::ReadTail tail;
-    bool is_checkpoint = false;  // as in kvstore::RestoreOptions
+    bool is_checkpoint = false;    // as in kvstore::RestoreOptions
+    std::uint64_t cluster_id = 0;  // 0: derive it from the snapshot and the members
 };
 // Makes a member's data directory, whole or not at all. InvalidArgument names the flag.
 base::Result<kvstore::Restored> restore_member(const RestoreRequest& request);

@@ -60,13 +60,14 @@ base::Error BoltFile::damaged(std::string_view what) const {
     return base::data_loss(fmt::format("{}: the bbolt database is corrupt: {}", path_, what));
 }
 
-base::Result<std::unique_ptr<BoltFile>> BoltFile::open(const std::string& path) {
+base::Result<std::unique_ptr<BoltFile>> BoltFile::open(const std::string& path,
+                                                       Checksum checksum) {
     std::unique_ptr<BoltFile> out(new BoltFile(path));
     TRY(out->mapping_, base::Mapping::open(path));
     out->data_ = out->mapping_.bytes();
     if (out->data_.size() < 2 * kMinPage)
         return base::data_loss(path + ": the file is too short to be a bbolt database");
-    TRY_VOID(out->check_digest());
+    if (checksum == Checksum::kCheck) TRY_VOID(out->check_digest());
     TRY_VOID(out->read_head());
     return out;
 }

@@ -19,9 +19,12 @@ namespace kvstore {
 
 class BoltFile {
   public:
+    // kSkip reads only the head, and leaves sha256() empty.
+    enum class Checksum : std::uint8_t { kCheck, kSkip };
     // DataLoss, which names the file, when it is no bbolt database or its head is damaged. A
     // SHA-256 at the end, as `etcdctl snapshot save` writes it, is checked.
-    static base::Result<std::unique_ptr<BoltFile>> open(const std::string& path);
+    static base::Result<std::unique_ptr<BoltFile>> open(const std::string& path,
+                                                        Checksum checksum = Checksum::kCheck);
 
     std::uint64_t file_bytes() const { return mapping_.bytes().size(); }
     // Of the database.

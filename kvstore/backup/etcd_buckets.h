@@ -23,6 +23,8 @@ inline constexpr std::string_view kAuthRevision = "authRevision";
 // In kMeta: revisions, as in kKeys.
 inline constexpr std::string_view kScheduledCompaction = "scheduledCompactRev";
 inline constexpr std::string_view kFinishedCompaction = "finishedCompactRev";
+// In kMeta, and not etcd's: see snapshot_origin.h.
+inline constexpr std::string_view kOrigin = "coxswainOrigin";
 
 // A key of kKeys: revision and sub-revision, big-endian, and a 't' behind that of a deletion.
 struct Revision {

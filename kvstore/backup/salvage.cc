@@ -75,7 +75,7 @@ class Survivor {
         out.last_entry = {replica_->core().log().last_term(), last_};
         out.lacks_entries = replica_->core().repairing();
         out.revision = machine_->store().revision();
-        SnapshotExport content(machine_->shared_database());
+        SnapshotExport content(machine_->shared_database(), SnapshotOrigin::of(*replica_));
         TRY(out.file,
             SnapshotSeries(options_.snapshots).add(content, std::chrono::system_clock::now()));
         return out;

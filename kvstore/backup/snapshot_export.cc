@@ -29,12 +29,13 @@ base::Status parse(std::string_view bytes, Message* out) {
 
 }  // namespace
 
-SnapshotExport::SnapshotExport(std::shared_ptr<const Database> db)
+SnapshotExport::SnapshotExport(std::shared_ptr<const Database> db, SnapshotOrigin origin)
     : db_(std::move(db)),
       cursor_(db_->snapshot_cursor()),
       rests_(db_->rests()),
       revision_(std::max<std::int64_t>(number(schema::kMetaRevision), 1)),
-      compacted_(number(schema::kMetaCompacted)) {}
+      compacted_(number(schema::kMetaCompacted)),
+      origin_(std::move(origin)) {}
 
 std::int64_t SnapshotExport::number(std::string_view key) const {
     const auto bytes = cursor_->get(key);
@@ -231,6 +232,7 @@ base::Result<SnapshotExport::File> SnapshotExport::write(const std::string& dire
     TRY_VOID(write_versions(writer));
     TRY_VOID(write_leases(writer));
     writer.begin_bucket(etcd::kMeta);
+    if (origin_.cluster != 0) TRY_VOID(writer.add(etcd::kOrigin, origin_.encode()));
     if (compacted_ > 0)
         for (const auto name : {etcd::kFinishedCompaction, etcd::kScheduledCompaction})
             TRY_VOID(writer.add(name, etcd::encode({compacted_, 0, false})));

@@ -1,7 +1,7 @@
 #pragma once
 // SnapshotExport: the store as a snapshot file of etcd's (docs/internals/storage.md): a bbolt
 // database with etcd's buckets, and its SHA-256. It holds what can be read, at every revision, and
-// leases, users and roles; not who the members are, nor alarms.
+// leases, users and roles; not alarms, and of the members only what its origin says.
 
 #include <cstdint>
 #include <memory>
@@ -11,6 +11,7 @@
 
 #include "base/file.h"
 #include "base/result.h"
+#include "kvstore/backup/snapshot_origin.h"
 #include "kvstore/mvcc/db.h"
 
 namespace kvstore {
@@ -20,7 +21,7 @@ class BoltWriter;
 class SnapshotExport {
   public:
     // Of what is committed now. Store loop.
-    explicit SnapshotExport(std::shared_ptr<const Database> db);
+    explicit SnapshotExport(std::shared_ptr<const Database> db, SnapshotOrigin origin = {});
 
     struct File {
         std::unique_ptr<base::UnnamedFile> file;
@@ -65,6 +66,7 @@ class SnapshotExport {
     Rests rests_;
     const std::int64_t revision_;
     const std::int64_t compacted_;
+    const SnapshotOrigin origin_;
     std::string directory_;
     std::stop_token stop_;
     Versions versions_;

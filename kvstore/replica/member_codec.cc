@@ -7,6 +7,9 @@
 namespace kvstore {
 namespace {
 
+// It follows the client URLs, where earlier releases stop reading.
+constexpr char kArbiterMark = 'a';
+
 void append_text(std::string* out, const std::string& text) {
     base::append_varint(out, text.size());
     out->append(text);
@@ -44,6 +47,7 @@ raft::Peer to_peer(const Member& member) {
     append_text(&peer.context, member.name);
     append_list(&peer.context, member.peer_urls);
     append_list(&peer.context, member.client_urls);
+    if (member.is_arbiter) peer.context += kArbiterMark;
     return peer;
 }
 
@@ -55,6 +59,7 @@ Member to_member(const raft::Peer& peer) {
     if (!take_text(&in, &out.name) || !take_list(&in, &out.peer_urls) ||
         !take_list(&in, &out.client_urls))
         return Member{peer.id, {}, {}, {}, peer.learner};
+    out.is_arbiter = in.starts_with(kArbiterMark);
     return out;
 }
 

@@ -32,6 +32,7 @@ struct Member {
     std::vector<std::string> peer_urls;    // "https://host:port"
     std::vector<std::string> client_urls;  // may be empty until the member has published them
     bool learner = false;
+    bool is_arbiter = false;  // as it has published itself; Raft does not depend on it
     friend bool operator==(const Member&, const Member&) = default;
 };
 
@@ -77,7 +78,7 @@ struct ReplicaOptions {
     // A leader whose disk has not finished a write for so long steps down.
     base::Millis disk_stall = raft::kDefaultDeadlines.disk_stall;
     // A leader that others have kept up with hands over to the one of the highest priority.
-    std::uint32_t leader_priority = 0;
+    raft::Priority leader_priority = 0;
     // A leader answers linearizable reads alone while its lease holds; it needs clocks that run
     // alike within a quarter (docs/datastore-membership.md). All members alike.
     bool lease_reads = false;

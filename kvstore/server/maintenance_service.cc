@@ -18,7 +18,8 @@ base::Awaitable<void> snapshot(Node* node, std::shared_ptr<Gate> gate, EtcdServi
                                std::shared_ptr<net::GrpcStream> stream) {
     auto caller = co_await gate->caller(stream);
     if (!caller) co_return stream->finish(caller.error());
-    auto source = std::make_shared<SnapshotExport>(node->machine().shared_database());
+    auto source = std::make_shared<SnapshotExport>(node->machine().shared_database(),
+                                                   SnapshotOrigin::of(node->replica()));
     std::stop_source gone;
     stream->on_close([gone]() mutable { gone.request_stop(); });
     auto start = [node, source, options,

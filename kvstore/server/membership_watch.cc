@@ -33,7 +33,9 @@ bool has_committed_own_removal(const Replica& replica) {
 MembershipWatch::MembershipWatch(Timers& timers, Replica& replica, Options options)
     : replica_(replica), options_(std::move(options)), timer_(timers.make_timer()) {
     replica_.on_members_change([this, alive = std::weak_ptr(publishing_)](const auto&) {
-        if (!alive.expired() && is_published_ && !is_removed_) watch();
+        if (alive.expired() || !is_published_ || is_removed_) return;
+        is_published_ = options_.peer_url.empty();
+        watch();
     });
     watch();
 }
@@ -50,23 +52,26 @@ void MembershipWatch::check() {
     if (!own || !is_published_) watch();
 }
 
-void MembershipWatch::publish(Member own) {
+void MembershipWatch::publish(const Member& own) {
     if (is_published_ || *publishing_ || replica_.leader() == raft::kNobody) return;
     const raft::Log& log = replica_.core().log();
     // Before that, a member that has run looks like one whose disk was emptied.
     if (std::min(log.commit(), log.stable()) <= raft::Index(1)) return;
     // A restored membership has the URLs already. An update that is not committed may be undone.
-    const bool is_current = own.client_urls == std::vector{options_.client_url} &&
-                            (log.config().find(own.id)->started ||
-                             base::planted(base::PlantedBug::kRestoredNeverStarts));
+    Member wanted = own;
+    wanted.client_urls = {options_.client_url};
+    if (!options_.peer_url.empty()) wanted.peer_urls = {options_.peer_url};
+    wanted.is_arbiter = options_.is_arbiter;
+    const bool is_current =
+        own == wanted && (log.config().find(own.id)->started ||
+                          base::planted(base::PlantedBug::kRestoredNeverStarts));
     is_published_ = is_current && log.config_index() <= log.commit();
     if (is_current) return;
     *publishing_ = true;
     MembershipChange change;
     change.kind = MembershipChange::Kind::kUpdate;
-    change.member = std::move(own);
+    change.member = std::move(wanted);
     change.member.name = options_.name;
-    change.member.client_urls = {options_.client_url};
     replica_.change_membership(
         std::move(change),
         [weak = std::weak_ptr(publishing_)](base::Result<std::vector<Member>>) {

@@ -24,6 +24,10 @@ class MembershipWatch {
         std::string name;
         std::string client_url;
         std::function<void()> on_removed;  // called once
+        // If it is set, the member publishes it too, and publishes again whenever the membership
+        // differs. Otherwise the peer URLs are the operator's to update, as with etcd.
+        std::string peer_url;
+        bool is_arbiter = false;
     };
     // `replica` outlives it.
     MembershipWatch(Timers& timers, Replica& replica, Options options);
@@ -31,7 +35,7 @@ class MembershipWatch {
   private:
     void watch();
     void check();
-    void publish(Member own);
+    void publish(const Member& own);
 
     Replica& replica_;
     const Options options_;

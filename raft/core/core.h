@@ -55,7 +55,7 @@ struct CoreOptions {
     std::size_t max_pending_reads = 100000;
     std::uint64_t seed = 1;
     // Among voters that have all that is committed, the one with the highest gets the leadership.
-    std::uint32_t priority = 0;
+    Priority priority = 0;
     // Lease reads (raft/core/lease.cc); 0: none. How long after sending a heartbeat the leader may
     // rely on this member's response, and how long after a heartbeat this member helps nobody to
     // depose the leader. By the clocks of both, so the first is to be shorter by what the clocks

@@ -1,6 +1,7 @@
 // Proposals, membership (thesis §4) and leader transfer (§3.10).
 
 #include <algorithm>
+#include <tuple>
 
 #include "base/check.h"
 #include "raft/core/core.h"
@@ -205,12 +206,13 @@ void Core::config_committed() {
 
 NodeId Core::best_successor() const {
     NodeId best = kNobody;
-    std::pair<bool, Index> best_rank;
+    std::tuple<bool, bool, Index> best_rank;
     for (const Peer& peer : config().peers) {
         if (!config().stays_voter(peer.id) || peer.id == options_.id) continue;
         const Progress& p = lead_.progress.at(peer.id);
         if (!p.alive()) continue;
-        const std::pair rank(!p.low_space.value_or(false) && !p.lacks_state, p.match);
+        const std::tuple rank(!p.low_space.value_or(false) && !p.lacks_state,
+                              p.priority != kLowestPriority, p.match);
         if (best == kNobody || rank > best_rank) {
             best = peer.id;
             best_rank = rank;

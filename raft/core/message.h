@@ -73,7 +73,7 @@ struct Message {
     bool lease = false;  // of protocol 0: a promise of unknown length, which is ignored
     bool low_space = false;
     bool has_run = false;  // the receiver, as its sender's membership says (Peer::started)
-    std::uint32_t priority = 0;
+    Priority priority = 0;
     Reject reason = Reject::kNone;
     std::vector<Entry> entries;
     Payload payload;

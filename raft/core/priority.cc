@@ -1,7 +1,7 @@
 // Leader priority: a leader hands the leadership to a voter of higher priority. Only to one that
 // has been in contact and has had all that is committed for a while without a break, and after each
 // time it waits twice as long as before when the leadership comes back soon: what does not stay
-// there is not sent back and forth.
+// there is not sent back and forth. A leader with kLowestPriority begins with the shortest wait.
 
 #include <algorithm>
 
@@ -18,14 +18,15 @@ constexpr std::uint64_t kMaxPatience = 1280;
 // This member leads now.
 void Core::begin_priority() {
     lead_.commit_before = log_.commit();
-    const bool came_back_soon = gave_away_at_ > 0 && now_ - gave_away_at_ <= 4 * patience_;
-    if (!came_back_soon) patience_ = kPatience * options_.election_ticks;
+    const std::uint64_t usual = kPatience * options_.election_ticks;
+    if (gave_away_at_ > 0 && now_ - gave_away_at_ <= 4 * std::max(patience_, usual)) return;
+    patience_ = options_.priority == kLowestPriority ? options_.heartbeat_ticks : usual;
 }
 
 // The voter of the highest priority above our own that has all that was committed at the last look.
 NodeId Core::preferred_leader() const {
     NodeId best = kNobody;
-    std::uint32_t highest = options_.priority;
+    Priority highest = options_.priority;
     for (const Peer& peer : config().peers) {
         if (peer.learner || peer.id == options_.id) continue;
         const Progress& p = lead_.progress.at(peer.id);

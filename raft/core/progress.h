@@ -67,7 +67,7 @@ struct Progress {
     // Its latest repair, and the entry that the others must commit before it counts in a quorum.
     std::uint64_t repair = 0;
     Index repair_index;
-    std::uint32_t priority = 0;
+    Priority priority = 0;
     Window window;
     Latency append;  // from sending an entry to its acknowledgement, sampled one at a time
     Index sampled;

@@ -22,6 +22,11 @@ using NodeId = base::Strong<struct NodeIdTag>;
 // Names the founding that a log goes back to (Core::origin). 0 is "unknown".
 using Origin = base::Strong<struct OriginTag>;
 
+// Leadership moves to the voter with the highest one.
+using Priority = std::int64_t;
+// Below the default of 0: such a voter leads only until another one has caught up.
+inline constexpr Priority kLowestPriority = -1;
+
 inline constexpr NodeId kNobody{0};
 // Of every log whose first leader named none.
 inline constexpr Origin kUnnamedOrigin{1};

@@ -120,7 +120,11 @@ base::Status Inbound::on_hello(std::string_view body) {
     if (hello->pings) answer_ping();
     // What it is about to tell us may be that it leads; what we then send it must not get lost.
     const auto link = owner_->links.find(from_);
-    if (link != owner_->links.end()) link->second->hurry();
+    if (link != owner_->links.end()) {
+        // It must not downgrade the link to plaintext.
+        if (hello->url.starts_with("https://")) owner_->announced[from_] = hello->url;
+        link->second->hurry();
+    }
     auto old = std::exchange((hello->express ? owner_->express_from : owner_->talking)[from_],
                              shared_from_this());
     if (old) {

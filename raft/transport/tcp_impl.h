@@ -62,6 +62,7 @@ struct TcpPeers::Impl : std::enable_shared_from_this<TcpPeers::Impl> {
     std::shared_ptr<net::TlsContext> server_tls;
     std::shared_ptr<net::TlsContext> client_tls;
     std::map<NodeId, PeerAddress> addresses;
+    std::map<NodeId, std::string> announced;  // each linked peer's last Hello::url
     std::map<NodeId, std::shared_ptr<Link>> links;
     std::set<std::shared_ptr<Inbound>> inbound;
     // The connection on which each member talks to us.

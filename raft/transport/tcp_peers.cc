@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include <boost/asio/ip/v6_only.hpp>
+#include <algorithm>
 
 #include "base/log.h"
 #include "raft/transport/tcp_impl.h"
@@ -122,11 +123,16 @@ base::Result<net::Endpoint> TcpPeers::Impl::endpoint(NodeId peer, std::size_t at
     const auto it = addresses.find(peer);
     if (it == addresses.end() || it->second.urls.empty())
         return base::not_found(fmt::format("no known address for member {:x}", peer));
-    return net::Endpoint::parse(it->second.urls[attempt % it->second.urls.size()], secure);
+    std::vector<std::string> urls = it->second.urls;
+    if (const auto own = announced.find(peer);
+        own != announced.end() && std::ranges::count(urls, own->second) == 0)
+        urls.push_back(own->second);
+    return net::Endpoint::parse(urls[attempt % urls.size()], secure);
 }
 
 std::string TcpPeers::Impl::hello(NodeId to, std::uint64_t stream, bool express) const {
-    return encode_hello({options.cluster_id, options.id, to, stream, true, express});
+    return encode_hello({options.cluster_id, options.id, to, stream, true, express,
+                         options.own_url});
 }
 
 // ------------------------------------------------------------------ the public face
@@ -167,6 +173,7 @@ void TcpPeers::set_peers(std::vector<PeerAddress> peers) {
             continue;
         }
         it->second->close();
+        impl_->announced.erase(it->first);
         it = impl_->links.erase(it);
     }
     const auto before = std::exchange(impl_->addresses, std::move(next));

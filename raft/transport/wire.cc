@@ -2,6 +2,7 @@
 
 #include "base/bytes.h"
 #include "base/crc32c.h"
+#include <algorithm>
 
 namespace raft {
 namespace {
@@ -110,7 +111,7 @@ bool set_field(const Field& f, Message* m) {
     const bool fixed = f.number == 2 || f.number == 3 || f.number == 9 || f.number == 10 ||
                        f.number == 20 || f.number == 27;
     const bool bytes = f.number == 14 || f.number == 15;
-    if (f.number > 30) return true;  // a newer member's
+    if (f.number > 31) return true;  // a newer member's
     if (f.wire != (fixed ? kFixed64 : bytes ? kBytes : kVarint)) return false;
     const std::uint64_t v = f.number_value;
     switch (f.number) {
@@ -165,7 +166,10 @@ bool set_field(const Field& f, Message* m) {
             break;
         case 17:
             if (v > 0xffffffffU) return false;
-            m->priority = static_cast<std::uint32_t>(v);
+            m->priority = static_cast<Priority>(v);
+            break;
+        case 31:
+            if (v != 0) m->priority = kLowestPriority;
             break;
         case 18:
             m->has_run = v != 0;
@@ -242,7 +246,7 @@ void append_message(std::string* out, const Message& m) {
     }
     if (m.payload) put_bytes(out, 15, *m.payload);
     put_varint(out, 16, m.lease ? 1 : 0);
-    put_varint(out, 17, m.priority);
+    put_varint(out, 17, static_cast<std::uint64_t>(std::max<Priority>(m.priority, 0)));
     put_varint(out, 18, m.has_run ? 1 : 0);
     put_varint(out, 19, m.low_space ? 1 : 0);
     put_fixed(out, 20, m.origin.value());
@@ -256,6 +260,8 @@ void append_message(std::string* out, const Message& m) {
     put_varint(out, 28, m.lease_ms);
     put_varint(out, 29, m.protocol);
     put_varint(out, 30, m.committed_from.value());
+    // Earlier releases reject a negative field 17.
+    put_varint(out, 31, m.priority == kLowestPriority ? 1 : 0);
 }
 
 std::string encode_message(const Message& message) {
@@ -330,6 +336,7 @@ std::string encode_hello(const Hello& hello) {
     put_fixed(&out, 4, hello.stream);
     put_fixed(&out, 5, hello.pings ? 1 : 0);
     put_fixed(&out, 6, hello.express ? 1 : 0);
+    if (!hello.url.empty()) put_bytes(&out, 7, hello.url);
     return out;
 }
 
@@ -357,6 +364,9 @@ std::optional<Hello> decode_hello(std::string_view in) {
                 break;
             case 6:
                 out.express = f.number_value != 0;
+                break;
+            case 7:
+                out.url = f.bytes;
                 break;
             default:
                 break;

@@ -64,6 +64,7 @@ struct Hello {
     std::uint64_t stream = 0;  // the snapshot stream that the connection carries; 0: none
     bool pings = false;        // it knows kPing and kPong
     bool express = false;      // the second connection of a link; it replaces no first one
+    std::string url;           // TcpPeersOptions::own_url
 };
 std::string encode_hello(const Hello& hello);
 std::optional<Hello> decode_hello(std::string_view body);

@@ -90,9 +90,9 @@ class SnapshotExportTest : public MvccTest {
     ~SnapshotExportTest() override { std::filesystem::remove(path_); }
 
     // The bytes of the store's snapshot, which are in path_, too.
-    std::string save() {
+    std::string save(SnapshotOrigin origin = {}) {
         db_->commit();
-        SnapshotExport source(db_);
+        SnapshotExport source(db_, std::move(origin));
         const auto file = source.write(std::filesystem::temp_directory_path());
         EXPECT_TRUE(file) << file.error().message;
         std::string bytes = file->file->read(0, file->bytes).value();
@@ -163,6 +163,16 @@ TEST_F(SnapshotExportTest, ItHasWhatHappenedInOrder) {
     EXPECT_EQ(of_it.versions, 9U);
     EXPECT_EQ(of_it.compacted, 0);
     EXPECT_EQ(of_it.bytes, std::filesystem::file_size(path_));
+}
+
+TEST_F(SnapshotExportTest, ItCarriesItsOrigin) {
+    save();
+    EXPECT_EQ(SnapshotOrigin::read(path_)->cluster, 0U);
+    const SnapshotOrigin origin{0xfedcba9876543210, {"https://a:1", "https://[::1]:2"}};
+    save(origin);
+    EXPECT_EQ(SnapshotOrigin::read(path_)->cluster, origin.cluster);
+    EXPECT_EQ(SnapshotOrigin::read(path_)->client_urls, origin.client_urls);
+    EXPECT_EQ(summary().keys, 0U);
 }
 
 TEST_F(SnapshotExportTest, OfAnEmptyStoreItIsEmpty) {

@@ -417,7 +417,7 @@ class Group {
     bool names_terms_ = false;
     bool one_entry_ = false;
     std::size_t window_ = 0;
-    std::map<NodeId, std::uint32_t> priorities_;
+    std::map<NodeId, Priority> priorities_;
 };
 
 }  // namespace

@@ -39,6 +39,7 @@ Message random_message(base::Random& random) {
     m.committed = {Index(random.next()), Term(random.next())};
     m.has_run = random.chance(1, 2);
     m.priority = static_cast<std::uint32_t>(sometimes(random.next() >> 32U));
+    if (random.chance(1, 4)) m.priority = kLowestPriority;
     m.reason = static_cast<Reject>(random.below(static_cast<std::uint64_t>(kLastReject) + 1));
     for (std::uint64_t i = random.below(4); i > 0; --i) {
         Entry e{Term(sometimes(random.below(9))), Index(sometimes(random.next() >> 20U)),
@@ -79,7 +80,8 @@ TEST(Wire, MessagesAreProtobuf) {
         EXPECT_EQ(generated.committed_index(), m.committed.index.value());
         EXPECT_EQ(generated.committed_term(), m.committed.term.value());
         EXPECT_EQ(generated.has_run(), m.has_run);
-        EXPECT_EQ(generated.priority(), m.priority);
+        EXPECT_EQ(generated.priority(), std::max<Priority>(m.priority, 0));
+        EXPECT_EQ(generated.has_lowest_priority(), m.priority == kLowestPriority);
         EXPECT_EQ(generated.reason(), static_cast<std::uint32_t>(m.reason));
         ASSERT_EQ(generated.entries_size(), static_cast<int>(m.entries.size()));
         for (int k = 0; k < generated.entries_size(); ++k)
@@ -130,12 +132,13 @@ TEST(Wire, AFrameKnowsItsDamage) {
 }
 
 TEST(Wire, HelloRoundTrip) {
-    const auto back = decode_hello(encode_hello({5, NodeId(6), NodeId(7), 8}));
+    const auto back = decode_hello(encode_hello({5, NodeId(6), NodeId(7), 8, true, false, "url"}));
     ASSERT_TRUE(back.has_value());
     EXPECT_EQ(back->cluster_id, 5U);
     EXPECT_EQ(back->from, NodeId(6));
     EXPECT_EQ(back->to, NodeId(7));
     EXPECT_EQ(back->stream, 8U);
+    EXPECT_EQ(back->url, "url");
     EXPECT_FALSE(decode_hello("").has_value());
 }
 

@@ -14,7 +14,7 @@ void add_credential_commands(CLI::App& app) {
     static std::string argument;
     static std::vector<std::string> lost;
     static KubeconfigRequest request;
-    static RollingOptions restart;
+    static RollingOptions options;
 
     auto* token = app.get_subcommand("token");
     node_command(*token, "list",
@@ -45,31 +45,31 @@ void add_credential_commands(CLI::App& app) {
 
     auto* revoke =
         app.add_subcommand("revoke", "Lock out leaked credentials.")->require_subcommand(1);
-    node_command(*revoke, "kubeconfig", "Revoke the client certificate of a kubeconfig.",
-                 [](const auto& host) { return revoke_kubeconfig(host, argument); })
-        ->add_option("file", argument, "Path of the kubeconfig.")
-        ->required();
-    node_command(*revoke, "user",
-                 "Revoke all client certificates that were issued to a user until now.",
-                 [](const auto& host) { return revoke_user(host, argument); })
-        ->add_option("name", argument, "Name of the user.")
-        ->required();
-    const auto replace = [](const auto& host) { return revoke_keys(host, lost, restart); };
+    node_command(*revoke, "list", "List the revoked users, certificates and CAs.",
+                 [](const auto& host) { return print_revocations(host, as_json()); });
+    auto* file =
+        node_command(*revoke, "kubeconfig", "Revoke the client certificate of a kubeconfig.",
+                     [](const auto& host) { return revoke_kubeconfig(host, argument, options); });
+    file->add_option("file", argument, "Path of the kubeconfig.")->required();
+    auto* user = node_command(
+        *revoke, "user", "Revoke all client certificates that were issued to a user until now.",
+        [](const auto& host) { return revoke_user(host, argument, options); });
+    user->add_option("name", argument, "Name of the user.")->required();
+    const auto replace = [](const auto& host) { return revoke_keys(host, lost, options); };
     auto* cas = node_command(*revoke, "old-cas",
                              "Stop trusting all but the newest CAs. All members restart.",
-                             [](const auto& host) { return revoke_old_cas(host, restart); });
+                             [](const auto& host) { return revoke_old_cas(host, options); });
     auto* keys =
         node_command(*revoke, "keys", "Replace all CAs and keys. All members restart.", replace);
     auto* node =
         node_command(*revoke, "node",
                      "Remove a lost control-plane node, and replace all CAs and keys.", replace);
     node->add_option("name", lost, "Names of the lost nodes or standbys.")->required();
-    for (auto* one : {cas, keys, node}) {
-        one->add_flag("--force", restart.force,
+    for (auto* one : {cas, keys, node})
+        one->add_flag("--force", options.force,
                       "Proceed although kubelets may need new certificates.");
-        one->add_flag("--dry-run", restart.dry_run,
-                      "Check and print the steps, and change nothing.");
-    }
+    for (auto* one : {file, user, cas, keys, node})
+        add_dry_run_flag(one, &options.dry_run);
 }
 
 }  // namespace tools

@@ -25,6 +25,7 @@
 #include "tools/coxctl/host_commands.h"
 #include "tools/coxctl/store_client.h"
 #include "hosts/operations/credentials.h"
+#include "hosts/keys/quorum_time.h"
 
 namespace tools {
 
@@ -43,13 +44,14 @@ struct Flags {
     bool dry_run = false;
     std::string replaces;
     bool standby = false;
+    bool arbiter = false;
     bool node = false;
     bool worker = false;
 } flags;
 
 base::Status create_token(const MasterHost& host) {
     TRY(const std::chrono::seconds seconds, parse_ttl(flags.life));
-    TRY_VOID(host.check_not_standby());
+    TRY_VOID(host.check_serves_api());
     if (!flags.replaces.empty()) {
         TRY(const Target store, host_target(host));
         TRY(const auto list, current_members(store));
@@ -62,7 +64,7 @@ base::Status create_token(const MasterHost& host) {
                                 : flags.node ? make_node_join_line(host, seconds)
                                              : make_join_line(host, flags.uses, seconds,
                                                               flags.standby ? "standby" : "join"));
-    fmt::print("{}{}\n", line,
+    fmt::print("{}{}{}\n", line, flags.arbiter ? " --arbiter" : "",
                flags.replaces.empty() ? "" : " --replace " + shell_word(flags.replaces));
     TRY(const hosts::Keyring keyring, host.files().open_keyring());
     if (flags.node && hosts::api_url(keyring, "").empty())
@@ -238,6 +240,7 @@ base::Status certs_renew(const MasterHost& host) {
     };
     const bool for_all = flags.authority || !flags.names.empty() ||
                          !flags.removed_names.empty() || !flags.external_ca.empty();
+    TRY_VOID(hosts::QuorumTime::measure(host.files()).check_not_outvoted());
     hosts::Keyring keyring;
     if (for_all) {
         JointChange joint{"coxctl certs renew"};
@@ -249,6 +252,7 @@ base::Status certs_renew(const MasterHost& host) {
                 if (flags.authority && stored.unfinished.contains(other))
                     return base::invalid_argument(
                         other + " has not finished; run coxctl rollout resume first");
+            if (flags.authority) TRY_VOID(hosts::QuorumTime::measure(host.files()).check_confirmed());
             TRY_VOID(change(&keyring));
             return fmt::format(
                 "{}{}serve the API under the nodes' own names and [{}]\n",
@@ -271,7 +275,7 @@ base::Status certs_renew(const MasterHost& host) {
     for (const auto& file : written)
         fmt::print("updated {}/{}\n", host.files().directory(), file);
     if (for_all) fmt::print("the other control-plane nodes apply the change within 30 seconds\n");
-    return host.runs() && !host.is_standby() ? wait_until_served(host, keyring) : base::Status();
+    return host.runs() && host.serves_api() ? wait_until_served(host, keyring) : base::Status();
 }
 
 // --- secrets
@@ -315,6 +319,10 @@ void add_host_admin_commands(CLI::App& app) {
                    "Create a token with which any number of workers can run coxctl join. It grants "
                    "only a node's permissions.")
         ->excludes("--replace", "--standby", "--uses", "--node");
+    create
+        ->add_flag("--arbiter", flags.arbiter,
+                   "Create a token for an arbiter, a small host that only votes in the datastore.")
+        ->excludes("--standby", "--node", "--worker");
 
     auto* certs = app.add_subcommand(
         "certs", "Inspect and renew the certificates of this control-plane node.");

@@ -42,6 +42,7 @@ struct Flags {
     JoinOptions join;
     bool is_worker = false;
     bool is_only_worker = false;
+    bool is_arbiter = false;
     WorkerConfig worker;
     // init
     std::vector<std::string> api_names;
@@ -59,18 +60,28 @@ struct Flags {
 
 void check_after(const MasterHost& host) {
     // It is live before it restarts to catch up with the specification.
-    if (host.is_standby())
+    if (!host.serves_api())
         retry_for(base::Millis(10'000), [&] {
             return diagnose(gather_facts(host, {.is_quick = true})).findings.empty();
         });
-    if (!host.is_standby() && !host.config().value_or(Config()).store.vip.empty())
+    if (host.serves_api() && !host.config().value_or(Config()).store.vip.empty())
         retry_for(base::Millis(10'000), [&] { return vip_problem(host).empty(); });
     print_checkup(host.files().directory(), "now");
 }
 
-void end_well(const MasterHost& host) {
+void say_ready(const MasterHost& host) {
     check_after(host);
-    say("ready: {}", host.api_url());
+    if (host.serves_api())
+        say("ready: {}", host.api_url());
+    else if (host.is_standby())
+        say("{} is replicating the cluster as a standby", host.name());
+    else
+        say("{} is voting in the cluster as an arbiter", host.name());
+}
+
+void end_well(const MasterHost& host) {
+    say_ready(host);
+    if (!host.serves_api()) return;
     fmt::print("export KUBECONFIG={}\n", shell_word(host.files().kubeconfig()));
     if (std::getenv("SUDO_USER") != nullptr)
         say("only root can read that file; for your own user, run: sudo cat {} | install -Dm600 "
@@ -266,6 +277,7 @@ base::Status init() {
 base::Status join() {
     flags.join.host = flags.host;
     flags.join.dry_run = flags.dry_run;
+    if (flags.is_arbiter) flags.join.role = NodeRole::kArbiter;
     TRY_VOID(read_worker_flags());
     if (flags.is_only_worker) return join_worker(flags.worker, flags.join);
     if (flags.is_worker)
@@ -294,19 +306,13 @@ base::Status move(MasterHost* host) {
     return host->set_address(flags.address);
 }
 
-base::Status insist(const std::function<base::Status()>& what) {
-    const base::Status done = retry_for(kReadyTimeout, what);
-    return done ? done
-                : done.error().with_context("cannot register the new address with the cluster");
-}
-
-// The others cannot reach it before they know; one that is alone tells itself. Where clients reach
-// it, its master tells when it hears the others.
-base::Status tell_address(const MasterHost& host) {
-    TRY_VOID(insist([&] { return update_peer_url(host); }));
-    TRY_VOID(insist([&] { return confirm_client_url(host); }));
-    // A member that lags behind publishes its client URL together with its old peer URL.
-    TRY_VOID(insist([&] { return update_peer_url(host); }));
+// The member registers it by itself, as soon as a quorum hears it.
+base::Status wait_for_address(const MasterHost& host) {
+    const auto done = retry_verbosely(kReadyTimeout, [&] { return confirm_client_url(host); });
+    if (!done)
+        return done.error().with_context(
+            "the cluster has not registered the new address yet; this node keeps trying, see "
+            "coxctl doctor");
     say("{} moved to {}; update separate load balancers with coxctl haproxy-config --from "
         "haproxy.cfg",
         host.name(), host.address());
@@ -316,11 +322,7 @@ base::Status tell_address(const MasterHost& host) {
 base::Status tell_ready(const MasterHost& host, bool with_worker) {
     TRY_VOID(host.wait_ready(kReadyTimeout));
     if (with_worker) TRY_VOID(on_worker("start", start_worker));
-    check_after(host);
-    if (host.is_standby())
-        say("{} is replicating the cluster as a standby", host.name());
-    else
-        say("ready: {}", host.api_url());
+    say_ready(host);
     return {};
 }
 
@@ -341,7 +343,7 @@ base::Status start() {
     }
     if (moves) TRY_VOID(move(&host));
     TRY_VOID(host.start());
-    if (moves) TRY_VOID(tell_address(host));
+    if (!flags.address.empty()) TRY_VOID(wait_for_address(host));
     return tell_ready(host, true);
 }
 
@@ -428,7 +430,8 @@ void add_host_commands(CLI::App& app) {
     snapshot->needs(pki);
     pki->needs(snapshot);
     auto* other = command(app, "join",
-                          "Add this host to a cluster as a control-plane node, a worker or both. "
+                          "Add this host to a cluster as a control-plane node, a worker, both, or "
+                          "an arbiter. "
                           "coxctl init and coxctl token create print the full command.",
                           join);
     add_join_options(other, &flags.join);
@@ -445,6 +448,11 @@ void add_host_commands(CLI::App& app) {
                    "Run pods but no control plane, with a token from coxctl token create --worker.")
         ->excludes("--worker", "--force", "--state-dir", "--api-port", "--client-port",
                    "--peer-port");
+    other
+        ->add_flag("--arbiter", flags.is_arbiter,
+                   "Only vote in the datastore, so that two control-plane nodes are highly "
+                   "available. Run no API server, controllers, VIP or pods.")
+        ->excludes("--worker", "--worker-only");
     command(app, "start",
             "Start this host's control plane and worker, and wait until they are ready.", start)
         ->add_option("--address", flags.address,

@@ -50,8 +50,6 @@ void add_masters_option(CLI::App* command, int* masters);
 void add_s3_options(CLI::App* command, S3Options* options);
 void add_dry_run_flag(CLI::App* command, bool* dry_run);
 
-// Whether a person can read a rejection and repeat the command.
-bool is_interactive();
 // Whether the host with this --dir has a worker and no control plane.
 bool is_only_worker(const std::string& directory);
 // Calls `run` if it has a worker. A dry run only prints `verb`.

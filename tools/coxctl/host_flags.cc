@@ -108,10 +108,6 @@ void add_dry_run_flag(CLI::App* command, bool* dry_run) {
     command->add_flag("--dry-run", *dry_run, "Print the planned steps without changing anything.");
 }
 
-bool is_interactive() {
-    return ::isatty(STDIN_FILENO) == 1 && ::isatty(STDERR_FILENO) == 1;
-}
-
 bool is_only_worker(const std::string& directory) {
     const auto member = MasterHost::open(directory);
     return !member && member.error().code == base::Code::kNotFound && has_worker(directory) &&

@@ -31,9 +31,11 @@ base::Status print_members(const Response& response) {
                                        {"peer_urls", std::move(peers)},
                                        {"client_urls", std::move(clients)},
                                        {"learner", m.islearner()}});
+        if (m.isarbiter()) members.back().as_object()["arbiter"] = true;
         table.add(fmt::format("{:x}", m.id()), one_line(m.name()),
                   m.peerurls_size() > 0 ? m.peerurls(0) : "",
-                  m.clienturls_size() > 0 ? m.clienturls(0) : "", m.islearner() ? "yes" : "no");
+                  m.clienturls_size() > 0 ? m.clienturls(0) : "", 
+                  m.islearner() ? "yes" : m.isarbiter() ? "no (arbiter)" : "no");
     }
     return print_result({{"members", std::move(members)}}, table.text());
 }

@@ -96,7 +96,7 @@ base::Status end_change(const MasterHost& host, const StoredSpec& stored,
 
 // `coxctl rollout resume` and `undo`. Each call ends at most one operation.
 base::Status end_operation(const MasterHost& host, const RolloutOptions& options) {
-    TRY_VOID(host.check_not_standby());
+    TRY_VOID(host.check_serves_api());
     TRY(StoredSpec stored, read_stored_spec(host));
     if (stored.unfinished.erase(kRestoreCommand) == 0) return end_change(host, stored, options);
     // First, because the others need a quorum.

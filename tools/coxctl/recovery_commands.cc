@@ -87,7 +87,9 @@ CLI::App* command(CLI::App& app, const char* name, const char* help,
 }
 
 void add_force(CLI::App* sub) {
-    sub->add_flag("--force", flags.force, "Proceed even if the cluster appears to have quorum, or this node lacks writes.");
+    sub->add_flag("--force", flags.force, 
+                  "Proceed even if this node lacks writes, or the cluster appears to have quorum. "
+                  "Its other members then stop.");
     add_dry_run_flag(sub, &flags.dry_run);
 }
 
@@ -115,12 +117,15 @@ void add_recovery_commands(CLI::App& app) {
         "Path of cluster.key from any node of the lost cluster, or the contents of that file.");
     again->add_flag("--dry-run", flags.dry_run,
                     "Check the snapshot and print the planned steps without changing anything.");
+    again->add_flag("--drill", flags.is_drill,
+                    "Create a copy that replaces no cluster. Otherwise, the members of the "
+                    "snapshot's cluster stop as soon as the new one reaches them.");
     add_host_options(again, &flags.host);
     add_s3_options(again, &s3_flags);
     again
         ->add_flag("--in-place", is_in_place,
                    "Replace the data on all nodes of this running cluster, after saving it.")
-        ->excludes("--masters", "--name", "--address", "--state-dir", "--api-port", "--client-port",
+        ->excludes("--drill", "--masters", "--name", "--address", "--state-dir", "--api-port", "--client-port",
                    "--peer-port");
 }
 

@@ -9,6 +9,7 @@
 #include "hosts/operations/standby.h"
 #include "tools/coxctl/host_commands.h"
 #include "tools/coxctl/store_client.h"
+#include "hosts/node/lineage.h"
 
 namespace tools {
 
@@ -25,7 +26,7 @@ base::Status follow() {
         return base::invalid_argument(
             "no cluster address given. Run coxctl token create --standby on a control-plane node "
             "to get the full command, or coxctl standby status to check an existing standby");
-    flags.standby = true;
+    flags.role = NodeRole::kStandby;
     TRY_VOID(join_host(flags));
     if (flags.dry_run) return {};
     fmt::print("{} is replicating the cluster as a standby\n",
@@ -36,7 +37,8 @@ base::Status follow() {
 base::Status status(const MasterHost& host) {
     if (!host.is_standby())
         return base::Error(base::Code::kFailedPrecondition, "this host is not a standby");
-    TRY(const Lag lag, measure_lag(host, kPatience));
+    TRY(const Lag lag, replaced_by(host.data_dir()) ? Lag{.is_orphaned = true}
+                                                    : measure_lag(host, kPatience));
     if (lag.is_orphaned)
         return base::Error(base::Code::kFailedPrecondition,
                            "the cluster was recovered or restored, and this standby still "

@@ -4,6 +4,7 @@
 #include "hosts/keys/host_files.h"
 #include "hosts/keys/keyring.h"
 #include "net/pki.h"
+#include "hosts/keys/quorum_time.h"
 
 namespace tools {
 
@@ -47,6 +48,7 @@ controllers::SignCertificate certificate_signer(const Config& config) {
                    const controllers::CertificateOrder& order) -> base::Result<std::string> {
             TRY(const hosts::Keyring keyring, files.open_keyring());
             if (!keyring.external_cas.empty()) return std::string();  // that CA's own signer does
+            TRY_VOID(hosts::QuorumTime::measure(files).check_not_outvoted());
             return hosts::issue_for(keyring.users, spec_of(order), order.request);
         };
     return nullptr;

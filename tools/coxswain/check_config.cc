@@ -98,7 +98,7 @@ base::Status check_roles(ConfigReader& reader, const std::string& data, bool ins
     if (!inspects) TRY_VOID(HostRole::prepare(config));
     TRY_VOID(validate(config, subcommand::kServer));
     TRY_VOID(StoreRole::check(config));
-    if (config.standby) return {};
+    if (!config.serves_api()) return {};
     TRY_VOID(ApiRole::check(config));
     TRY_VOID(ControlRole::check(config));
     if (data.empty()) return {};

@@ -174,8 +174,8 @@ base::Result<std::unique_ptr<tools::RoleSupervisor>> supervise_roles(const tools
          .store_client = [&store](base::Loop& loop) { return store.client(loop); }});
 }
 
-// With what a master needs once it is promoted kept up to date.
-int run_standby(const sigset_t& signals, tools::StoreRole& store, tools::HostRole* keys) {
+// A standby or an arbiter. It keeps up to date what it needs to become a control-plane node.
+int run_without_api(const sigset_t& signals, tools::StoreRole& store, tools::HostRole* keys) {
     if (store.agent() != nullptr) store.agent()->note_started();
     tools::notify_service_manager("READY=1");
     wait_for_signal(signals);
@@ -203,7 +203,7 @@ int run_server(const Config& config, const sigset_t& signals) {
     stop_when_removed(**store);
     const auto keys = keep_keys(config, store->get());
     if (!keys) return fail(keys.error());
-    if (config.standby) return run_standby(signals, **store, keys->get());
+    if (!config.serves_api()) return run_without_api(signals, **store, keys->get());
     tools::NodeAgent* agent = (*store)->agent();
     if (agent != nullptr &&
         !wait_until_current([agent] { return agent->may_serve(); },

@@ -52,8 +52,10 @@ std::string own_api_url(const Config& c) {
 
 base::Result<hosts::KeeperOptions> keeper_options(const Config& c) {
     TRY_VOID(c.lifetimes.check());
-    return hosts::KeeperOptions{host_files(c), c.lifetimes,    c.name,
-                                own_hosts(c),  own_api_url(c), restart_self};
+    hosts::HostFiles files = host_files(c);
+    files.set_stores(c.store_endpoints);
+    return hosts::KeeperOptions{std::move(files), c.lifetimes,    c.name,
+                                own_hosts(c),     own_api_url(c), restart_self};
 }
 
 // The Keeper's reads are serializable, so a member that is cut off would serve it an old keyring
@@ -132,7 +134,7 @@ base::Result<std::unique_ptr<HostRole>> HostRole::start(const Config& config, St
             std::move(options), g_prepared_serial);
         impl->keeper->start();
         const hosts::HostFiles files = host_files(config);
-        if (store != nullptr && !config.standby && base::read_file(files.path(hosts::kMigrationFile)))
+        if (store != nullptr && config.serves_api() && base::read_file(files.path(hosts::kMigrationFile)))
             impl->tasks.spawn("fence", stop_serving_when_fenced(store->client(impl->loop), files,
                                                                 !config.store.etcd_server.empty()));
     });

@@ -42,6 +42,7 @@
 #include "net/client.h"
 #include "net/grpc.h"
 #include "raft/core/core.h"
+#include "hosts/node/lineage.h"
 
 namespace tools {
 
@@ -83,6 +84,8 @@ constexpr base::Millis kDrain{2000};
 // its words, and what is larger by gRPC.
 constexpr std::size_t kMessageOverhead = 512 << 10;
 constexpr base::Millis kSnapshotCheck{1000};
+// A new cluster has stored its keyring by then.
+constexpr std::chrono::seconds kFirstSnapshotDelay{30};
 using Clock = std::chrono::system_clock;
 
 std::vector<kvstore::Member> initial_members(const Config& c) {
@@ -224,13 +227,15 @@ struct RunningStoreRole final : StoreRole {
         host_options.peers.stall = deadlines.stall;
         host_options.peers.snapshot_stall = deadlines.snapshot_stall;
         host_options.peers.snapshot_patience = deadlines.snapshot;
-        host_options.replica.leader_priority = config.store.leader_priority;
+        host_options.replica.leader_priority =
+            config.arbiter ? raft::kLowestPriority : raft::Priority{config.store.leader_priority};
         host_options.replica.lease_reads = config.store.read_mode == "lease";
         host_options.log_directory = config.store.data_dir + "/log";
         host_options.peers.cluster_id = host_options.replica.cluster_id;
         host_options.peers.id = host_options.replica.id;
         host_options.peers.listen_host = peer.host;
         host_options.peers.listen_port = peer.port;
+        host_options.peers.own_url = own_peer_url();
         host_options.peers.client_tls = peer_client_tls(config);
         if (host_options.peers.client_tls) host_options.peers.server_tls = peer_port_tls(config);
         host_options.peers.membership = [this]() -> raft::CommittedMembership {
@@ -271,7 +276,7 @@ struct RunningStoreRole final : StoreRole {
                 LOG_ERROR("store", "writes are blocked by the disk: {}", state.error().message);
         });
         machine->tokens().set_ttl(config.store.auth_token_ttl * 1000);
-        check_own_url();
+        if (own_peer_url().empty()) check_own_url();
         node = std::make_unique<kvstore::Node>(loop, *machine, host->replica(),
                                                std::move(node_options));
         auto is_in_vain = [options = identity_options(config), founder = identity] {
@@ -293,6 +298,11 @@ struct RunningStoreRole final : StoreRole {
 
     std::size_t max_request_bytes() const {
         return std::min<std::size_t>(config.store.settings.max_request_bytes, kMaxRequestBytes);
+    }
+
+    // A control-plane node registers it by itself. Empty for other members, as with etcd.
+    std::string own_peer_url() const {
+        return config.host_dir.empty() ? "" : advertised_peer(config);
     }
 
     // The others dial what the membership says, not what this member's flags do.
@@ -349,7 +359,8 @@ struct RunningStoreRole final : StoreRole {
         membership.emplace(
             *kvstore::timers_of(loop), host->replica(),
             kvstore::MembershipWatch::Options{config.name, client_url(config),
-                                              [this] { note_removal(); }});
+                                              [this] { note_removal(); }, own_peer_url(),
+                                              config.arbiter});
         TRY_VOID(begin_snapshots());
         if (!config.host_dir.empty()) start_agent();
         return {};
@@ -404,14 +415,17 @@ struct RunningStoreRole final : StoreRole {
         next_snapshot = times(Clock::now());
         struct stat newest {};
         const auto files = snapshot_series().files();
-        if (!files.empty() && ::stat(files.back().c_str(), &newest) == 0) {
+        const bool has_newest = !files.empty() && ::stat(files.back().c_str(), &newest) == 0;
+        if (has_newest) {
             last_snapshot_time().set(newest.st_mtime);
             // A restart neither postpones nor skips one.
             next_snapshot = times(std::min(Clock::now(), Clock::from_time_t(newest.st_mtime)));
-        } else if (uploader && next_snapshot) {
-            // A new cluster has stored its keyring by then.
-            next_snapshot = std::min(*next_snapshot, Clock::now() + std::chrono::minutes(1));
         }
+        // The uploader needs one of this cluster, and one of another cluster is no backup of it.
+        const std::uint64_t origin =
+            has_newest ? kvstore::SnapshotOrigin::read(files.back()).value_or(kvstore::SnapshotOrigin()).cluster : 0;
+        if (next_snapshot && origin != identity.cluster && (uploader || origin != 0))
+            next_snapshot = std::min(*next_snapshot, Clock::now() + kFirstSnapshotDelay);
         snapshots.emplace(loop);
         // The clock may be set meanwhile.
         snapshots->every(kSnapshotCheck, [this, last = Clock::now()]() mutable {
@@ -433,7 +447,8 @@ struct RunningStoreRole final : StoreRole {
     }
 
     void save_snapshot() {
-        auto source = std::make_shared<kvstore::SnapshotExport>(machine->shared_database());
+        auto source = std::make_shared<kvstore::SnapshotExport>(
+            machine->shared_database(), kvstore::SnapshotOrigin::of(host->replica()));
         auto saved = std::make_shared<std::optional<base::Result<std::string>>>();
         machine->in_background(
             kvstore::Lane::kLong,
@@ -560,6 +575,7 @@ base::Result<std::unique_ptr<StoreRole>> StoreRole::start(const Config& config) 
                                         .initial_cluster = config.store.restored_cluster,
                                         .advertise_peer = {advertised_peer(config)}}));
     TRY_VOID(install_committed_restore(config.store.data_dir));
+    TRY_VOID(check_not_replaced(config.store.data_dir));
     TRY(Identity identity, find_identity(identity_options(config)));
     auto impl = std::make_unique<RunningStoreRole>(config, std::move(identity));
     impl->loop.start();

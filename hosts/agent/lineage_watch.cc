@@ -1,0 +1,131 @@
+#include "hosts/agent/lineage_watch.h"
+
+#include <cstdlib>
+
+#include "base/log.h"
+#include "client/batch.h"
+#include "hosts/keys/join.h"
+#include "hosts/node/live_cluster.h"
+#include "net/call_failure.h"
+
+namespace tools {
+
+namespace {
+
+// How long a silent peer delays the API server's start, and the exit of a replaced member.
+constexpr base::Millis kPeerPatience{1000};
+constexpr base::Millis kExchangeTimeout{5000};
+// A lost host may return at any time. Another program may have got its address for good.
+constexpr base::Millis kPauseAfterSilence{2000}, kPauseAfterStranger{30'000};
+constexpr std::size_t kMaxLineageBytes = std::size_t{1} << 20;
+
+}  // namespace
+
+LineageWatch::LineageWatch(base::Loop& loop, MasterHost host,
+                           std::shared_ptr<kvstore::Client> store)
+    : loop_(loop), host_(std::move(host)), store_(std::move(store)), patience_(loop), tasks_(loop) {
+    patience_.after(kPeerPatience, [this] { has_asked_ = true; });
+    tasks_.spawn("lineage", begin());
+}
+
+base::Awaitable<void> LineageWatch::stop() {
+    for (net::HttpClient* call : std::exchange(calls_, {}))
+        call->close();
+    return tasks_.stop();
+}
+
+base::Awaitable<void> LineageWatch::begin() {
+    // The lineage is as old as the data, so a member that has the keyring has that too.
+    etcdserverpb::RangeRequest request;
+    request.set_key(std::string(hosts::kKeyringKey));
+    request.set_range_end(std::string(kLineageKey) + '\0');
+    request.set_serializable(true);
+    for (base::Retry poll({base::Millis(5), base::Millis(1000)}); !latest_;) {
+        const auto found = co_await store_->range(request);
+        if (found && !found->kvs().empty() && found->kvs(0).key() == hosts::kKeyringKey) {
+            const auto& last = *found->kvs().rbegin();
+            const auto own = Lineage::decode(last.key() == kLineageKey ? last.value() : "");
+            if (!own) co_return LOG_ERROR("store", "{}", own.error().message);
+            cluster_ = found->header().cluster_id();
+            latest_ = *own;
+        } else if (tasks_.stopping() || !co_await base::sleep_for(poll.next_pause())) {
+            co_return;
+        }
+    }
+    unasked_ = remembered_members(host_);
+    for (const Epoch& epoch : latest_->epochs)
+        unasked_.insert(epoch.former_members.begin(), epoch.former_members.end());
+    unasked_.erase(host_.client_url());
+    if (unasked_.empty()) has_asked_ = true;
+    for (const std::string& url : std::set(unasked_))
+        if (!tasks_.stopping()) tasks_.spawn("lineage of " + url, contact(url));
+}
+
+base::Awaitable<void> LineageWatch::contact(std::string url) {
+    while (!tasks_.stopping()) {
+        const base::Status done = co_await exchange_with(url, kExchangeTimeout);
+        unasked_.erase(url);
+        if (unasked_.empty()) has_asked_ = true;
+        if (done || tasks_.stopping()) co_return;
+        const bool is_stranger = done.error().code == base::Code::kUnimplemented ||
+                                 net::call_failure(done.error()).rejected_certificate;
+        (void)co_await base::sleep_for(is_stranger ? kPauseAfterStranger : kPauseAfterSilence);
+    }
+}
+
+base::Task<void> LineageWatch::exchange_with(std::string url, base::Millis timeout) {
+    net::ClientOptions options;
+    CO_TRY(options.endpoint, net::Endpoint::parse(url));
+    net::ClientTls tls = host_.tls().client();
+    tls.skip_verify = true;
+    options.tls = std::move(tls);
+    options.max_response_bytes = kMaxLineageBytes;
+    net::Request request;
+    request.method = "POST";
+    request.target = kLineagePath;
+    request.headers.add("content-type", "application/json");
+    request.body = net::share(json_of(latest_.value_or(Lineage())));
+    net::HttpClient client(loop_, std::move(options));
+    calls_.insert(&client);
+    const auto response = co_await client.send(std::move(request), timeout);
+    calls_.erase(&client);
+    if (!response) co_return response.error();
+    if (response->status == 503) co_return base::unavailable(url + " has no data yet");
+    const auto theirs = Lineage::decode(response->text());
+    if (response->status != 200 || !theirs) co_return base::unimplemented(url + " has no lineage");
+    learn(*theirs);
+    co_return base::Status();
+}
+
+base::Awaitable<void> LineageWatch::serve(std::shared_ptr<net::Exchange> exchange) {
+    const auto body = co_await exchange->read_body(kMaxLineageBytes);
+    const auto theirs = body ? Lineage::decode(*body) : body.error();
+    if (!theirs) co_return exchange->respond(net::Response::of(400, theirs.error().message));
+    if (!latest_) co_return exchange->respond(net::Response::of(503, "it has no data yet"));
+    learn(*theirs);
+    exchange->respond(net::Response::of(200, json_of(*latest_), "application/json"));
+}
+
+void LineageWatch::learn(const Lineage& other) {
+    if (!latest_ || other.epochs.empty() || is_replaced_ || tasks_.stopping()) return;
+    auto successor = latest_->successor_in(other, cluster_, host_.files().cluster_key().value_or(""));
+    if (!successor) return;
+    is_replaced_ = true;
+    latest_ = other;
+    tasks_.spawn("stepping down", step_down(std::move(*successor)));
+}
+
+base::Awaitable<void> LineageWatch::step_down(Epoch successor) {
+    LOG_ERROR("store", "{}, so this node stops. {}", successor.text(), kReplacedCure);
+    if (const auto marked = mark_replaced(host_.data_dir(), cluster_, successor); !marked)
+        LOG_ERROR("store", "cannot record that: {}", marked.error().message);
+    // The successor does not know the members that have joined since its data was saved.
+    std::vector<base::Task<void>> calls;
+    for (const std::string& url : remembered_members(host_))
+        if (url != host_.client_url()) calls.push_back(exchange_with(url, kPeerPatience));
+    (void)co_await api::run_all(std::move(calls));
+    // An orderly shutdown would acknowledge writes for a few more seconds.
+    std::_Exit(1);
+}
+
+}  // namespace tools

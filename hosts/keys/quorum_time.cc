@@ -1,0 +1,115 @@
+#include "hosts/keys/quorum_time.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <ctime>
+#include <future>
+
+#include "base/guarded.h"
+#include "hosts/keys/host_files.h"
+#include "hosts/system/http_call.h"
+
+namespace hosts {
+
+namespace {
+
+using std::chrono::seconds;
+using ClockOffset = std::optional<seconds>;
+
+bool clock_agrees(const ClockOffset& offset) {
+    return offset && std::chrono::abs(*offset) <= kClockTolerance;
+}
+
+std::ptrdiff_t count_agreeing(const QuorumTime& time) {
+    return 1 + std::ranges::count_if(time.offsets, [](auto& one) { return clock_agrees(one.second); });
+}
+
+std::ptrdiff_t count_differing(const QuorumTime& time) {
+    return std::ranges::count_if(
+        time.offsets, [](auto& one) { return one.second && !clock_agrees(one.second); });
+}
+
+base::Error wrong_clock(const char* problem, const QuorumTime& time) {
+    std::vector<std::string> others;
+    for (const auto& [url, offset] : time.offsets) {
+        if (!offset)
+            others.push_back(url + " does not respond");
+        else if (!clock_agrees(offset))
+            others.push_back(fmt::format("{} is {} s {}", url, std::abs(offset->count()),
+                                         offset->count() > 0 ? "ahead" : "behind"));
+    }
+    return {base::Code::kFailedPrecondition, fmt::format("{}: {}", problem, fmt::join(others, ", ")),
+            std::make_shared<WrongClock>()};
+}
+
+// The least offset that the round trip cannot explain.
+ClockOffset query_clock(const std::string& url, const net::ClientTls& tls) {
+    const std::time_t sent = std::time(nullptr);
+    const auto response = tools::http_call(url + "/version", tls, seconds(2));
+    if (!response) return std::nullopt;
+    const std::string date(response->headers.get("date"));
+    std::tm parts{};
+    if (::strptime(date.c_str(), "%a, %d %b %Y %H:%M:%S GMT", &parts) == nullptr) return std::nullopt;
+    const std::time_t theirs = ::timegm(&parts);
+    return seconds(theirs - std::clamp(theirs, sent, std::max(sent, std::time(nullptr))));
+}
+
+struct RecentTime {
+    QuorumTime time;
+    std::vector<std::string> voters;
+    base::SteadyTime until;
+    std::chrono::nanoseconds wall_minus_steady{0};
+};
+
+}  // namespace
+
+bool is_wrong_clock(const base::Error& error) {
+    return dynamic_cast<const WrongClock*>(error.detail.get()) != nullptr;
+}
+
+QuorumTime QuorumTime::measure(const HostFiles& files) {
+    static base::Guarded<RecentTime> recent;
+    const auto now = std::chrono::steady_clock::now();
+    RecentTime next{{}, files.voters(), now, Clock::now().time_since_epoch() - now.time_since_epoch()};
+    if (const RecentTime last = *recent.lock();
+        now < last.until && last.voters == next.voters &&
+        std::chrono::abs(last.wall_minus_steady - next.wall_minus_steady) < seconds(1))
+        return last.time;
+    net::ClientTls tls{.skip_verify = true};
+    tls.certificate = tls.key = net::PemSource::from_file(files.master());
+    std::map<std::string, std::future<ClockOffset>> queries;
+    for (const std::string& url : next.voters)
+        queries[url] = std::async(std::launch::async, query_clock, url, tls);
+    for (auto& [url, query] : queries)
+        next.time.offsets[url] = query.get();
+    next.until = std::chrono::steady_clock::now() + seconds(next.time.check_confirmed() ? 600 : 2);
+    *recent.lock() = next;
+    return next.time;
+}
+
+base::Status QuorumTime::check_not_outvoted() const {
+    if (count_differing(*this) <= count_agreeing(*this)) return {};
+    return wrong_clock("this host's clock differs from the other nodes'", *this);
+}
+
+base::Status QuorumTime::check_confirmed() const {
+    TRY_VOID(check_not_outvoted());
+    if (2 * count_agreeing(*this) > std::ssize(offsets) + 1) return {};
+    return wrong_clock("no quorum confirms this host's clock", *this);
+}
+
+base::Status QuorumTime::check_unanimous() const {
+    TRY_VOID(check_confirmed());
+    if (count_differing(*this) == 0) return {};
+    return wrong_clock("another node's clock differs", *this);
+}
+
+seconds QuorumTime::lead() const {
+    seconds out{0};
+    for (const auto& [url, offset] : offsets)
+        if (clock_agrees(offset)) out = std::max(out, offset.value_or(out));
+    return out;
+}
+
+}  // namespace hosts

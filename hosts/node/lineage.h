@@ -1,0 +1,70 @@
+#pragma once
+// Lineage: the recoveries, restores and promotions that have led to a cluster. Each of them adds an
+// epoch to the data that it creates, so the lineage is in every member and every snapshot of that
+// cluster, and never changes afterwards. The cluster that `coxctl init` creates has none.
+//
+// Of two clusters that have the same cluster.key and the same family, the one with the later epoch
+// has replaced the other. Pure, except for the functions that take a directory, which block.
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "base/result.h"
+#include "hosts/system/described_json.h"
+
+namespace tools {
+
+// Its value is a Lineage as JSON.
+inline constexpr const char* kLineageKey = "/coxswain/lineage";
+
+struct Epoch {
+    // Higher than that of every epoch that the command knew of, and at least `time`, which orders
+    // two restores of the same snapshot.
+    std::int64_t number = 0;
+    std::string cluster;  // the ID in hex of the cluster that it has created
+    std::string family;   // empty, except in a drill and its successors
+    std::string command;
+    std::string node;
+    std::string client_url;                   // of that node
+    std::int64_t time = 0;                    // Unix time on that node
+    std::vector<std::string> former_members;  // the client URLs of the cluster that it replaces
+    std::string seal;                         // all of the above, sealed with cluster.key, in base64
+
+    // A clause that says what has replaced a node's cluster.
+    std::string text() const;
+};
+BOOST_DESCRIBE_STRUCT(Epoch, (),
+                      (number, cluster, family, command, node, client_url, time, former_members,
+                       seal))
+
+struct Lineage {
+    std::vector<Epoch> epochs;  // the latest last
+
+    // An empty text is an empty lineage. DataLoss if it is malformed.
+    static base::Result<Lineage> decode(std::string_view text);
+
+    // Numbers and seals `next`, and appends it. `next.number` is a lower bound. With `is_drill`,
+    // it begins a family of its own instead, which replaces no cluster.
+    base::Status extend(Epoch next, const std::string& cluster_key, bool is_drill);
+
+    // The latest epoch of `other` that replaces the cluster with this lineage and that ID. Only
+    // an epoch that is sealed with `cluster_key` counts.
+    std::optional<Epoch> successor_in(const Lineage& other, std::uint64_t cluster,
+                                      const std::string& cluster_key) const;
+};
+BOOST_DESCRIBE_STRUCT(Lineage, (), (epochs))
+
+// Records in a member's data directory that `successor` has replaced its cluster.
+base::Status mark_replaced(const std::string& data_dir, std::uint64_t cluster,
+                           const Epoch& successor);
+// That successor, for as long as the directory holds the data of the same cluster.
+std::optional<Epoch> replaced_by(const std::string& data_dir);
+// FailedPrecondition with the cure if there is one. Its detail is a MemberRemoved.
+base::Status check_not_replaced(const std::string& data_dir);
+
+inline constexpr const char* kReplacedCure =
+    "Run coxctl leave --force here, which first saves this node's data, and join the new cluster.";
+
+}  // namespace tools

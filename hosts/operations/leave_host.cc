@@ -1,0 +1,184 @@
+#include "hosts/operations/leave_host.h"
+
+#include <fmt/format.h>
+
+#include <filesystem>
+#include <future>
+
+#include "base/file.h"
+#include "hosts/doctor/doctor.h"
+#include "hosts/engine/joint_change.h"
+#include "hosts/node/host_store.h"
+#include "hosts/node/lineage.h"
+#include "hosts/node/live_cluster.h"
+#include "hosts/operations/recovery.h"
+#include "hosts/system/remove_tree.h"
+#include "hosts/system/shell.h"
+#include "kvstore/admin/identity.h"
+#include "kvstore/admin/known_peers.h"
+
+namespace tools {
+
+namespace fs = std::filesystem;
+
+namespace {
+
+base::Error only_node_error() {
+    return {base::Code::kFailedPrecondition,
+            "this is the cluster's only control-plane node; add --delete-cluster to delete it and "
+            "all cluster data. A last snapshot and its key remain on this host"};
+}
+
+// The ID of this host's member, or 0 if there is none to remove.
+base::Result<std::uint64_t> member_to_remove(const MasterHost& host, const LeaveOptions& options) {
+    TRY(const Target store, host_target(host));
+    const auto list = current_members(store);
+    if (!list)
+        return list.error().with_context(
+            "cannot list the datastore members (--force removes this node without changing the "
+            "cluster)");
+    // Its name may not have got there yet.
+    const ClusterNode* own = list->find(&ClusterNode::peer_url, host.peer_url());
+    if (own == nullptr) own = list->find(&ClusterNode::name, host.name());
+    if (own == nullptr) return 0;
+    if (list->nodes.size() == 1) {
+        if (options.deletes_cluster) return 0;
+        return only_node_error();
+    }
+    if (list->find(&ClusterNode::is_arbiter, true) != nullptr &&
+        std::ranges::none_of(list->nodes, [&](auto& n) { return &n != own && n.serves_api(); }))
+        return base::Error(base::Code::kFailedPrecondition,
+                           "only an arbiter would remain, and it serves no API; add another "
+                           "control-plane node, or run coxctl leave on the arbiter first");
+    return own->id;
+}
+
+// By its own member's list, or else by the last one that the member saved. A host that has not
+// finished joining or migrating has neither.
+bool is_only_voter(const MasterHost& host) {
+    if (host.is_standby() || host.settings().value_or(Spec()).contains("migration-etcd-server"))
+        return false;
+    if (const auto nodes = list_nodes(host, host.client_url(), base::Millis(1000)))
+        return std::ranges::all_of(*nodes, [&](const ClusterNode& node) {
+            return node.is_learner || node.name == host.name() || node.peer_url == host.peer_url();
+        });
+    const auto peers = read_known_peers(host.files().path(kKnownPeersFile));
+    return peers && peers->client_urls.empty() && !replaced_by(host.data_dir());
+}
+
+// Whether this host has data, and no other member of the same cluster shows that it has them too.
+bool has_last_copy(const MasterHost& host) {
+    if (std::error_code ec; !fs::exists(host.data_dir() + "/db", ec) && !ec) return false;
+    const auto own = decode_identity(base::read_file(host.data_dir() + "/identity").value_or(""));
+    etcdserverpb::RangeRequest request;
+    request.set_key(std::string(hosts::kKeyringKey));
+    request.set_serializable(true);
+    request.set_count_only(true);
+    std::vector<std::future<bool>> copies;
+    for (const std::string& url : remembered_members(host))
+        if (url != host.client_url())
+            copies.push_back(std::async(std::launch::async, [&, url] {
+                const auto store = host_target(host, {url});
+                const auto found = store ? store->within(base::Millis(3000)).call(request) : store.error();
+                return found && found->count() > 0 &&
+                       (!own || found->header().cluster_id() == own->cluster);
+            }));
+    return std::ranges::none_of(copies, [](auto& copy) { return copy.get(); });
+}
+
+// A rename needs neither free space nor readable data.
+base::Result<std::string> set_data_aside(const MasterHost& host, const base::Error& cause) {
+    const std::string kept = fs::path(safety_snapshot_path(host, "leave")).replace_extension();
+    std::error_code ec;
+    if (!is_mount_point(host.data_dir())) fs::rename(host.data_dir(), kept, ec);
+    if (ec || is_mount_point(host.data_dir()))
+        return cause.with_context(fmt::format(
+            "no other member is known to have this node's data, and it cannot be saved. To "
+            "discard it, empty {} and run the command again",
+            shell_word(host.data_dir())));
+    say("warning: keeping the data directory itself, because no snapshot can be saved: {}",
+        cause.message);
+    return kept;
+}
+
+base::Status save_last_copy(const MasterHost& host) {
+    TRY_VOID(host.stop());
+    const auto saved = salvage_data(host, "before-leave");
+    TRY(const std::string data, saved ? saved->file : set_data_aside(host, saved.error()));
+    const std::string key = fs::path(data).replace_extension(".key");
+    const auto text = base::read_file(host.files().path("cluster.key"));
+    if (!text && text.error().code != base::Code::kNotFound) return text.error();
+    if (text) TRY_VOID(base::write_file_atomic(key, *text, 0600));
+    say("no other member is known to have this node's data, so it is saved in {}{}. Delete what "
+        "you do not need, because it holds the cluster's Secrets",
+        data, text ? ", and its key in " + key : "");
+    return {};
+}
+
+void list_remains(const MasterHost& host) {
+    std::error_code missing;
+    if (const std::string snapshots = host.state() + "/snapshots";
+        !fs::is_empty(snapshots, missing) && !missing)
+        say("its snapshots remain in {}. Restoring one needs a copy of cluster.key. Any taken "
+            "without encryption hold Secrets in plaintext",
+            snapshots);
+    for (const auto& entry : fs::directory_iterator(host.state(), missing))
+        if (entry.path().extension() == ".db" || entry.path().stem().string().starts_with("data-"))
+            say("{} remains too, and holds earlier cluster data", entry.path().string());
+}
+
+// Returns whether the cluster has confirmed the removal, and so has another copy of the data.
+base::Result<bool> leave_cluster(const MasterHost& host, const LeaveOptions& options) {
+    std::uint64_t id = 0;
+    // Before the lock, whose error would not mention --force.
+    TRY_VOID(member_to_remove(host, options));
+    JointChange change{"coxctl leave"};
+    change.plan = [&]() -> base::Result<std::string> {
+        TRY(id, member_to_remove(host, options));
+        const auto members = print_checkup(host.files().directory(), "before this node leaves");
+        if (const std::string hazard = stop_hazard(members, host.name());
+            !hazard.empty() && !has_quorum_without(members, host.name(), true))
+            return base::Error(base::Code::kFailedPrecondition, hazard);
+        if (options.dry_run) TRY_VOID(options.before());
+        return fmt::format("remove member {} from the datastore\n", host.name());
+    };
+    change.commit = [&]() -> base::Status {
+        TRY_VOID(options.before());
+        TRY(const Target store, host_target(host));
+        return id == 0 ? base::Status() : remove_member(store, id);
+    };
+    TRY_VOID(run_joint_change(host, change, {.dry_run = options.dry_run, .runs_when_full = true}));
+    return id != 0;
+}
+
+}  // namespace
+
+base::Status leave_host(const MasterHost& host, const LeaveOptions& options) {
+    bool has_other_copy = false;
+    if (options.force) {
+        if (!options.deletes_cluster && is_only_voter(host)) {
+            // Scripts rely on --force alone, as before a restore.
+            if (is_interactive()) return only_node_error();
+            say("warning: this is the cluster's only control-plane node, so this deletes the "
+                "cluster");
+        }
+        TRY_VOID(options.before());
+    } else {
+        TRY(has_other_copy, leave_cluster(host, options));
+    }
+    const bool saves = !has_other_copy && has_last_copy(host);
+    if (options.dry_run) {
+        if (saves) fmt::print("save a snapshot and its key in {}\n", host.state());
+        fmt::print("stop it, and delete {} and the files that coxctl created in {}, including "
+                   "cluster.key\n",
+                   host.data_dir(), host.files().directory());
+        return {};
+    }
+    list_remains(host);
+    if (saves) TRY_VOID(save_last_copy(host));
+    TRY_VOID(host.remove());
+    say("{} is no longer a control-plane node", host.name());
+    return {};
+}
+
+}  // namespace tools

@@ -1,0 +1,23 @@
+#pragma once
+// The control plane's part of `coxctl leave`. Blocking; main thread.
+
+#include <functional>
+
+#include "hosts/node/master_host.h"
+
+namespace tools {
+
+struct LeaveOptions {
+    bool dry_run = false;
+    bool force = false;            // leave the membership as it is
+    bool deletes_cluster = false;  // the only voter may leave
+    // Runs after the checks and before the first change, also with `dry_run`.
+    std::function<base::Status()> before;
+};
+
+// Removes this host's member from its cluster, and deletes its data, configuration and keys. Unless
+// another member is known to have the data, it first saves a snapshot and cluster.key in the state
+// directory, and fails if it can keep neither that snapshot nor the data directory.
+base::Status leave_host(const MasterHost& host, const LeaveOptions& options);
+
+}  // namespace tools

@@ -1,0 +1,175 @@
+#!/usr/bin/env python3
+"""Hosts that were given up come back, addresses change, and the last copy of the data leaves."""
+
+import json
+import re
+import shutil
+from concurrent.futures import ThreadPoolExecutor
+
+from harness import contains, equal, eventually, main, namespaces
+from harness.ha_cluster import PROGRAMS
+from harness.host_lab import SHARED, LabHost, isolate, nodes, start
+
+isolate()
+m1, m2, m3 = nodes
+spare = LabHost(4)
+spare.install(PROGRAMS)
+SNAPSHOT, KEY = SHARED / "backup.db", SHARED / "cluster.key"
+
+
+def together(hosts, line):
+    with ThreadPoolExecutor() as pool:
+        return list(pool.map(lambda host: host.shell(line), hosts))
+
+
+def write(host, name):
+    apply = "apply", "-f-", "--validate=false"
+    thing = json.dumps({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": name}})
+    eventually(f"{name} is written", lambda: host.kubectl("-s", f"https://{host.address}:6443", *apply, stdin=thing), 60)
+
+
+def config_maps(host):
+    return eventually("the API responds", lambda: host.kubectl("get", "configmaps"), 60)
+
+
+def has_stepped_down(host, successor):
+    eventually(f"{host.name} stops", lambda: not host.pkill(0, "coxswain") and not host.pkill(0, "keepalived"), 60)
+    equal(host.has_address(), False)
+    [finding] = host.findings()
+    equal(finding["check"], "replaced")
+    contains(finding["problem"], successor)
+    host.fails("start", reason=successor)
+
+
+def wipe(host):
+    host.boot()
+    host.coxctl("leave", "--force")
+
+
+def lost_hosts_that_return_after_a_recovery_stop():
+    start()
+    write(m1, "before")
+    m2.power_off(), m3.power_off()
+    m1.coxctl("recover")
+    write(m1, "after")
+    m2.boot(), m3.boot()
+    for code, output in together([m2, m3], "coxctl start"):
+        equal(code, 1, output)
+    for host in m2, m3:
+        has_stepped_down(host, "coxctl recover on m1")
+    contains(config_maps(m1), "after")
+    m2.fails("recover", reason="Recover from a node of that cluster")
+
+
+def a_replaced_node_saves_its_data_and_joins_the_successor():
+    saved = re.search(r"saved in (\S+), and its key in (\S+)\. ", m2.coxctl("leave", "--force", errors=True))
+    shutil.copy(saved[1], SHARED / "left.db"), shutil.copy(saved[2], SHARED / "left.key")
+    wipe(m3)
+    for host in m2, m3:
+        host.join(m1)
+    m1.is_healthy()
+    equal("saved" in m3.coxctl("leave", errors=True), False, "the others have the data")
+    m3.join(m1)
+
+
+def a_quorum_behind_a_partition_yields_although_the_keys_were_replaced():
+    m2.isolate()
+    m2.coxctl("recover", "--force")
+    m2.coxctl("revoke", "keys")
+    write(m1, "split")
+    namespaces.mend()
+    for host in m1, m3:
+        has_stepped_down(host, "coxctl recover on m2")
+    equal("split" in config_maps(m2), False)
+
+
+def a_forced_recovery_takes_the_cluster_back():
+    m2.coxctl("stop")
+    m1.coxctl("recover", "--force")
+    contains(config_maps(m1), "split")
+    wipe(m2), wipe(m3)
+    for host in m2, m3:
+        host.join(m1)
+
+
+def drill(*flags):
+    """Returns the output of the restore. Both clusters then run side by side, and the spare host is wiped again."""
+    output = spare.create("restore", SNAPSHOT, "--cluster-key", KEY, *flags, errors=True)
+    namespaces.mend()
+    spare.coxctl("restart")  # a start contacts every member that it would replace
+    for host in [*nodes, spare]:
+        write(host, "beside-the-drill")
+    wipe(spare)
+    return output
+
+
+def a_drill_replaces_no_cluster():
+    (SHARED / "spec.yaml").write_text(re.sub(r"(?m)^(vip|proxy-protocol-port):.*\n", "", m1.coxctl("config", "get")))
+    m1.coxctl("config", "apply", "--force", SHARED / "spec.yaml")
+    m1.coxctl("snapshot", "save", SNAPSHOT)
+    shutil.copy(m1.dir / "cluster.key", KEY)
+    contains(drill(), "so this is a drill")
+    spare.isolate()
+    drill("--drill")
+
+
+def a_restore_on_a_new_host_reaches_the_old_ones():
+    for host in nodes:
+        host.power_off()
+    contains(spare.create("restore", SNAPSHOT, "--cluster-key", KEY, errors=True), "belongs to the old cluster")
+    for host in nodes:
+        host.boot()
+    together(nodes, "coxctl start")
+    for host in nodes:
+        has_stepped_down(host, "coxctl restore on m4")
+    wipe(spare)
+
+
+def what_leave_has_saved_can_be_restored():
+    for host in nodes:
+        wipe(host)
+    m1.create("restore", SHARED / "left.db", "--cluster-key", SHARED / "left.key")
+    contains(config_maps(m1), "before")
+
+
+def two_nodes_swap_their_addresses():
+    for host in m2, m3:
+        host.join(m1)
+    for host in m1, m2, m3:
+        host.power_off()
+    m2.address, m3.address = m3.address, m2.address
+    m2.boot(), m3.boot()
+    # Without m1, neither of them finds the other one.
+    m2.interrupted(f"timeout 3 coxctl start --address {m2.address}")
+    m1.boot()
+    with ThreadPoolExecutor() as pool:
+        starts = [pool.submit(host.coxctl, "start", "--address", host.address) for host in nodes]
+        for one in starts:
+            one.result()
+    listed = json.loads(m1.coxctl("member", "list", "-o", "json"))["members"]
+    equal({m["name"]: m["peer_urls"] for m in listed}, {n.name: [f"https://{n.address}:2380"] for n in nodes})
+    m1.is_healthy()
+
+
+def unreadable_data_is_set_aside_as_it_is():
+    for host in nodes:
+        host.power_off()
+    m1.boot()
+    (m1.dir / "state/data/identity").write_text("damaged")
+    kept = re.search(r"it is saved in (\S+),", m1.coxctl("leave", "--force", errors=True))[1]
+    m1.run("test", "-d", f"{kept}/db", "-a", "-s", f"{kept}.key")
+
+
+main(
+    [
+        lost_hosts_that_return_after_a_recovery_stop,
+        a_replaced_node_saves_its_data_and_joins_the_successor,
+        a_quorum_behind_a_partition_yields_although_the_keys_were_replaced,
+        a_forced_recovery_takes_the_cluster_back,
+        a_drill_replaces_no_cluster,
+        a_restore_on_a_new_host_reaches_the_old_ones,
+        what_leave_has_saved_can_be_restored,
+        two_nodes_swap_their_addresses,
+        unreadable_data_is_set_aside_as_it_is,
+    ]
+)
