@@ -10,8 +10,8 @@
 #include "hosts/coordination/key_changes.h"
 #include "hosts/keys/key_handover.h"
 #include "hosts/coordination/put_at.h"
-#include "hosts/keys/stored_keyring.h"
 #include "hosts/keys/quorum_time.h"
+#include "hosts/keys/stored_keyring.h"
 
 namespace hosts {
 
@@ -105,19 +105,19 @@ base::Awaitable<void> Keeper::run() {
         }
         base::Status done =
             keyring ? refresh_from(*keyring, options_) : base::Status(keyring.error());
+        // A wrong clock withholds only new certificates. The revocations and the CAs are in force.
+        if (!done && is_wrong_clock(done.error())) clock_ = std::exchange(done, {});
         if (done && keyring->restart_serial > started_at_serial_) {
             LOG_WARN("keys", "restarting, to end all connections that revoked keys have opened");
             co_return options_.restart();
         }
         if (done) done = report_serial(*keyring, options_.files);
-        if (!done && !tasks_.stopping())
-            LOG_ERROR("keys", "cannot renew this node's certificates: {}", done.error().message);
-        if (!done && is_wrong_clock(done.error())) clock_ = done;
+        if (const base::Status& cause = done ? clock_ : done; !cause && !tasks_.stopping())
+            LOG_ERROR("keys", "cannot renew this node's certificates: {}", cause.error().message);
         base::report_attempt(base::ConditionType::kClock, "", clock_);
         if (done) retry.succeeded();
-        const Millis wait = !std::exchange(clock_, {}) ? std::min(pause, Millis(5000))
-                            : done                     ? pause
-                                                       : retry.failed(done.error().message);
+        Millis wait = done ? pause : retry.failed(done.error().message);
+        if (!std::exchange(clock_, {})) wait = std::min(wait, Millis(5000));
         if (auto slept = co_await wait_for_change(wait); !slept) co_return;
     }
 }
@@ -138,12 +138,12 @@ base::Task<void> Keeper::wait_for_change(base::Millis pause) {
 }
 
 base::Result<bool> Keeper::renew_by_quorum_time(Keyring* keyring) {
-    Keyring renewed = *keyring;
-    TRY(const bool is_due, renew(&renewed, options_.lifetimes, Clock::now()));
+    Keyring trial = *keyring;
+    TRY(const bool is_due, renew(&trial, options_.lifetimes, Clock::now()));
     if (is_due) clock_ = QuorumTime::measure(options_.files).check_confirmed();
     if (!is_due || !clock_) return false;
-    *keyring = std::move(renewed);
-    return true;
+    // Again, because the clock may have been corrected since the trial.
+    return renew(keyring, options_.lifetimes, Clock::now());
 }
 
 base::Task<Keyring> Keeper::follow() {

@@ -22,12 +22,13 @@ bool clock_agrees(const ClockOffset& offset) {
 }
 
 std::ptrdiff_t count_agreeing(const QuorumTime& time) {
-    return 1 + std::ranges::count_if(time.offsets, [](auto& one) { return clock_agrees(one.second); });
+    return 1 +
+           std::ranges::count_if(time.offsets, [](auto& one) { return clock_agrees(one.second); });
 }
 
 std::ptrdiff_t count_differing(const QuorumTime& time) {
-    return std::ranges::count_if(
-        time.offsets, [](auto& one) { return one.second && !clock_agrees(one.second); });
+    return std::ranges::count_if(time.offsets,
+                                 [](auto& one) { return one.second && !clock_agrees(one.second); });
 }
 
 base::Error wrong_clock(const char* problem, const QuorumTime& time) {
@@ -39,7 +40,8 @@ base::Error wrong_clock(const char* problem, const QuorumTime& time) {
             others.push_back(fmt::format("{} is {} s {}", url, std::abs(offset->count()),
                                          offset->count() > 0 ? "ahead" : "behind"));
     }
-    return {base::Code::kFailedPrecondition, fmt::format("{}: {}", problem, fmt::join(others, ", ")),
+    return {base::Code::kFailedPrecondition,
+            fmt::format("{}: {}", problem, fmt::join(others, ", ")),
             std::make_shared<WrongClock>()};
 }
 
@@ -50,16 +52,38 @@ ClockOffset query_clock(const std::string& url, const net::ClientTls& tls) {
     if (!response) return std::nullopt;
     const std::string date(response->headers.get("date"));
     std::tm parts{};
-    if (::strptime(date.c_str(), "%a, %d %b %Y %H:%M:%S GMT", &parts) == nullptr) return std::nullopt;
+    if (::strptime(date.c_str(), "%a, %d %b %Y %H:%M:%S GMT", &parts) == nullptr)
+        return std::nullopt;
     const std::time_t theirs = ::timegm(&parts);
     return seconds(theirs - std::clamp(theirs, sent, std::max(sent, std::time(nullptr))));
 }
 
+void query_silent_voters(const HostFiles& files, const std::vector<std::string>& voters,
+                         QuorumTime* time) {
+    net::ClientTls tls{.skip_verify = true};
+    tls.certificate = tls.key = net::PemSource::from_file(files.master());
+    std::map<std::string, std::future<ClockOffset>> queries;
+    for (const std::string& url : voters)
+        if (!time->offsets[url])
+            queries[url] = std::async(std::launch::async, query_clock, url, tls);
+    for (auto& [url, query] : queries)
+        time->offsets[url] = query.get();
+}
+
+// It changes only when the clock is stepped, or the host is suspended.
+std::chrono::nanoseconds wall_minus_steady() {
+    return Clock::now().time_since_epoch() - std::chrono::steady_clock::now().time_since_epoch();
+}
+
 struct RecentTime {
+    bool is_before_a_step() const {
+        return std::chrono::abs(clock_base - wall_minus_steady()) >= seconds(1);
+    }
+
     QuorumTime time;
     std::vector<std::string> voters;
     base::SteadyTime until;
-    std::chrono::nanoseconds wall_minus_steady{0};
+    std::chrono::nanoseconds clock_base{0};
 };
 
 }  // namespace
@@ -71,18 +95,15 @@ bool is_wrong_clock(const base::Error& error) {
 QuorumTime QuorumTime::measure(const HostFiles& files) {
     static base::Guarded<RecentTime> recent;
     const auto now = std::chrono::steady_clock::now();
-    RecentTime next{{}, files.voters(), now, Clock::now().time_since_epoch() - now.time_since_epoch()};
+    RecentTime next{{}, files.voters(), now, wall_minus_steady()};
     if (const RecentTime last = *recent.lock();
-        now < last.until && last.voters == next.voters &&
-        std::chrono::abs(last.wall_minus_steady - next.wall_minus_steady) < seconds(1))
+        now < last.until && last.voters == next.voters && !last.is_before_a_step())
         return last.time;
-    net::ClientTls tls{.skip_verify = true};
-    tls.certificate = tls.key = net::PemSource::from_file(files.master());
-    std::map<std::string, std::future<ClockOffset>> queries;
-    for (const std::string& url : next.voters)
-        queries[url] = std::async(std::launch::async, query_clock, url, tls);
-    for (auto& [url, query] : queries)
-        next.time.offsets[url] = query.get();
+    query_silent_voters(files, next.voters, &next.time);
+    // One timeout may be a pause of this host, and silence lets it rely on its own clock.
+    if (!next.time.check_confirmed()) query_silent_voters(files, next.voters, &next.time);
+    // A step would pass for a long round trip, which explains any offset.
+    if (next.is_before_a_step()) return measure(files);
     next.until = std::chrono::steady_clock::now() + seconds(next.time.check_confirmed() ? 600 : 2);
     *recent.lock() = next;
     return next.time;

@@ -29,7 +29,7 @@ struct QuorumTime {
     // not responded. This host counts as one more voter.
     std::map<std::string, std::optional<std::chrono::seconds>> offsets;
 
-    // Queries the voters that the host directory names. Blocks for up to two seconds, unless a
+    // Queries the voters that the host directory names. Blocks for up to four seconds, unless a
     // recent result is still good: one that no step of this host's clock has outdated. Any thread.
     static QuorumTime measure(const HostFiles& files);
 

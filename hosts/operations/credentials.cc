@@ -8,6 +8,7 @@
 #include "base/duration.h"
 #include "base/file.h"
 #include "hosts/keys/kubeconfig.h"
+#include "hosts/keys/quorum_time.h"
 #include "hosts/local/cluster.h"
 #include "hosts/node/host_api.h"
 #include "hosts/node/host_store.h"
@@ -15,7 +16,6 @@
 #include "hosts/system/progress.h"
 #include "hosts/system/table.h"
 #include "kvstore/admin/key_calls.h"
-#include "hosts/keys/quorum_time.h"
 
 namespace tools {
 

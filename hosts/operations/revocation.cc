@@ -10,6 +10,7 @@
 #include "client/kubeconfig.h"
 #include "hosts/engine/joint_change.h"
 #include "hosts/keys/key_handover.h"
+#include "hosts/keys/quorum_time.h"
 #include "hosts/node/host_api.h"
 #include "hosts/node/host_store.h"
 #include "hosts/node/member_warning.h"
@@ -18,9 +19,8 @@
 #include "hosts/operations/secrets.h"
 #include "hosts/system/progress.h"
 #include "hosts/system/retry.h"
-#include "kvstore/admin/key_calls.h"
-#include "hosts/keys/quorum_time.h"
 #include "hosts/system/table.h"
+#include "kvstore/admin/key_calls.h"
 
 namespace tools {
 
@@ -174,6 +174,8 @@ base::Status run_revocation(const MasterHost& host, JointChange change,
                             const std::vector<std::string>& lost, const RollingOptions& options,
                             const std::function<base::Status(const KeyringChange&)>& commit) {
     TRY_VOID(host.check_serves_api());
+    // Before the lock, which a clock that is years off fails to take with a TLS error.
+    TRY_VOID(hosts::QuorumTime::measure(host.files()).check_not_outvoted());
     std::unique_ptr<KeyringChange> members;
     change.restarts_members = true;
     change.plan = [&, own = change.plan]() -> base::Result<std::string> {
@@ -317,6 +319,8 @@ base::Status revoke_user(const MasterHost& host, const std::string& user,
             // The fastest clock has dated the latest certificate. A replacement needs a later date.
             const auto ahead = time.lead() + std::chrono::seconds(1);
             until = hosts::Clock::now() + ahead;
+            if (!options.dry_run && time.lead() > std::chrono::seconds(2))
+                say("waiting {} s, because another node's clock is ahead", ahead.count());
             if (!options.dry_run) std::this_thread::sleep_for(ahead + base::Millis(1100));
         }
         return list->add_user(user, hosts::Clock::to_time_t(*until - net::kBackdating));

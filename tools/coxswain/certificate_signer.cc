@@ -1,5 +1,6 @@
 #include "tools/coxswain/certificate_signer.h"
 
+#include "base/conditions.h"
 #include "base/file.h"
 #include "hosts/keys/host_files.h"
 #include "hosts/keys/keyring.h"
@@ -32,6 +33,16 @@ base::Result<std::string> sign_with(const SignerFiles& files,
     return net::sign_request(ca, spec_of(order), order.request);
 }
 
+base::Result<std::string> sign_with_keyring(const hosts::HostFiles& files,
+                                            const controllers::CertificateOrder& order) {
+    TRY(const hosts::Keyring keyring, files.open_keyring());
+    if (!keyring.external_cas.empty()) return std::string();  // that CA's own signer does
+    const base::Status clock = hosts::QuorumTime::measure(files).check_not_outvoted();
+    base::report_attempt(base::ConditionType::kClock, "the CSR signer", clock);
+    TRY_VOID(clock);
+    return hosts::issue_for(keyring.users, spec_of(order), order.request);
+}
+
 }  // namespace
 
 // Both are read each time: authorities are replaced while the process runs.
@@ -43,15 +54,10 @@ controllers::SignCertificate certificate_signer(const Config& config) {
         return [signers = c.signers](const controllers::CertificateOrder& order) {
             return sign_with(signers.at(order.signer), order);
         };
-    if (!config.host_dir.empty())
-        return [files = hosts::HostFiles(config.host_dir)](
-                   const controllers::CertificateOrder& order) -> base::Result<std::string> {
-            TRY(const hosts::Keyring keyring, files.open_keyring());
-            if (!keyring.external_cas.empty()) return std::string();  // that CA's own signer does
-            TRY_VOID(hosts::QuorumTime::measure(files).check_not_outvoted());
-            return hosts::issue_for(keyring.users, spec_of(order), order.request);
-        };
-    return nullptr;
+    if (config.host_dir.empty()) return nullptr;
+    hosts::HostFiles files(config.host_dir);
+    files.set_stores(config.store_endpoints);
+    return std::bind_front(sign_with_keyring, std::move(files));
 }
 
 }  // namespace tools
