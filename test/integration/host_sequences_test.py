@@ -1,22 +1,52 @@
 #!/usr/bin/env python3
 """Random commands during host faults, each followed by the cures of coxctl doctor.
 
-COXSWAIN_SEED is the first seed, and COXSWAIN_SEEDS their number. With --long, there are more and longer sequences."""
+COXSWAIN_SEED is the first seed, and COXSWAIN_SEEDS their number. With --long, there are more and longer sequences, on
+all SHAPES and with all kinds of steps. COXSWAIN_SHAPE then selects one shape, and COXSWAIN_STEPS the steps, such as
+"wrong_clock,move"."""
 
 import os
 import random
 import re
 import shutil
 import sys
+import textwrap
 import time
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 
-from harness import contains, equal, eventually, kubectl, main, run
-from harness.host_lab import SHARED, UPGRADE, VIP, LabHost, cure_all, isolate, nodes, start
+from harness import clocks, contains, equal, eventually, main, namespaces, run
+from harness.bucket import Bucket
+from harness.clocks import MINUTE, YEAR
+from harness.host_lab import (
+    ARBITER,
+    SERVER,
+    SHARED,
+    STANDBY,
+    UPGRADE,
+    LabHost,
+    cure_all,
+    follow,
+    isolate,
+    join_missing,
+    nodes,
+    servers,
+    start,
+    start_together,
+)
+from harness.invariants import Invariants
 
 LONG = "--long" in sys.argv
-SPEC, BACKUP = SHARED / "spec.yaml", SHARED / "backup.db"
+HAS_CLOCKS = LONG and clocks.IS_SUPPORTED
+SPEC, BACKUP, KEY = SHARED / "spec.yaml", SHARED / "backup.db", SHARED / "cluster.key"
+SHAPES = {
+    "one": [SERVER],
+    "three": [SERVER] * 3,
+    "five": [SERVER] * 5,
+    "arbiter": [SERVER, SERVER, ARBITER],
+    "standby": [SERVER] * 3 + [STANDBY],
+}
+S3_URL, S3_CREDENTIALS = "s3://backups/lab", "[default]\naws_access_key_id = KEY\naws_secret_access_key = SECRET\n"
 
 
 def empty_disk(node: LabHost) -> None:
@@ -36,6 +66,11 @@ FAULTS: dict[str, Callable[[LabHost], object]] = {
     "a full disk": LabHost.fill_disk,
     "a rolled-back disk": LabHost.revert_to_image,
 }
+if LONG:
+    FAULTS["a pause"] = lambda node: node.pause(10)
+if HAS_CLOCKS:
+    FAULTS["a clock that is minutes behind"] = lambda node: node.set_clock(-2 * MINUTE)
+    FAULTS["a clock that is years ahead"] = lambda node: node.set_clock(20 * YEAR)
 LOSSLESS = [name for name in FAULTS if name not in ("an empty disk", "a rolled-back disk")]
 RESTORE = f"restore --in-place {BACKUP}"
 COMMANDS = [
@@ -54,29 +89,37 @@ COMMANDS = [
 OPERATIONS = sorted({*COMMANDS, UPGRADE, "rollout undo"} - {"recover", "leave", "stop"})
 
 
-class Sequence:
-    def __init__(self, seed: int) -> None:
-        self.random = random.Random(seed)
-        self.tokens = ["token-0"]
-        self.written: set[str] = set()
-        self.is_revoked = False
-        SPEC.write_text("emulated-version: 1.36\ntoken-auth-file: $FILES/t\n$FILES/t: token-0,bob,1\n")
-        start("--config", SPEC)
-        (SHARED / "ann").write_text(nodes[0].coxctl("kubeconfig", "create", "--user=ann"))
+class Sequence(Invariants):
+    def __init__(self, seed: int, shape: str, has_bucket: bool) -> None:
+        super().__init__()
+        print(f"# shape: {shape}, {has_bucket=}", flush=True)
+        self.random, self.has_bucket = random.Random(seed), has_bucket
+        spec = "emulated-version: 1.36\ntoken-auth-file: $FILES/t\n$FILES/t: token-0,bob,1\n"
+        if has_bucket:
+            BUCKET.objects.clear()
+            spec += f"snapshot-s3-url: {S3_URL}\nsnapshot-s3-endpoint: {BUCKET.endpoint}\n"
+            spec += "snapshot-s3-credentials-file: $FILES/s3\n$FILES/s3: |\n" + textwrap.indent(S3_CREDENTIALS, "  ")
+        SPEC.write_text(spec)
+        start("--config", SPEC, roles=SHAPES[shape])
+        self.issue(nodes[0], "ann")
+        del self.valid["ann"]  # a command that fails may have revoked it
+        self.issue(nodes[0], "carl")
         nodes[0].coxctl("snapshot", "save", BACKUP)
+        self.take_images()
+
+    def pick(self, count: int) -> list[LabHost]:
+        """Different hosts, of which the first is a server."""
+        while (hosts := self.random.sample(nodes, count))[0].role != SERVER:
+            pass
+        return hosts
+
+    def take_images(self) -> None:
         for node in nodes:
             node.take_image()
 
-    def write(self, node: LabHost) -> None:
-        """Through the VIP, which must survive the fault of any one node."""
-        body = '{"metadata": {"generateName": "w-"}}'
-        create = "create", "--raw=/api/v1/namespaces/default/secrets", "-f-"
-        made = eventually(f"a write at {VIP}", lambda: node.kubectl(*create, stdin=body), 60, 1)
-        self.written.add("secret/" + re.search(r'"name":"(.*?)"', made)[1])
-
     def step(self) -> None:
         """One command, and one fault of another node."""
-        here, victim = self.random.sample(nodes, 2)
+        here, victim = self.pick(2)
         fault, command = self.random.choice(list(FAULTS)), self.random.choice(COMMANDS)
         when = self.random.choice(
             ["before", "after", *["during"] * (not command.startswith(("restore", "leave", "stop")))]
@@ -103,13 +146,12 @@ class Sequence:
         if when == "after":
             FAULTS[fault](victim)
         self.write(here)
-        cure_all(here)
-        self.check(here)
+        self.settle(here, {})
 
     def storm(self) -> None:
         """Two operators at once, and faults of any nodes in the middle, including their own."""
         pick = self.random
-        first, second, here = pick.choices(nodes, k=3)
+        first, second, here = pick.choices(servers(), k=3)
         command, other = pick.sample(OPERATIONS, 2)
         faults = dict(zip(pick.sample(nodes, pick.randint(1, 3)), pick.choices(LOSSLESS, k=3), strict=False))
         if pick.random() < 0.3:
@@ -133,9 +175,13 @@ class Sequence:
 
     def settle(self, here: LabHost, codes: dict[str, int]) -> None:
         """After commands with those exit codes."""
-        self.is_revoked |= any(name.startswith("revoke") and code == 0 for name, code in codes.items())
+        if any(name.startswith("revoke") and code == 0 for name, code in codes.items()):
+            self.revoked.add("ann")
         here.boot()
         cure_all(here)
+        # Doctor cannot know that a cluster of four should have five members, or a standby.
+        if len(nodes) > 3 and join_missing(here):
+            cure_all(here)
         if any(name.startswith("config") and code == 0 for name, code in codes.items()):
             equal(self.tokens[-1] in here.coxctl("config", "get"), True, "the change is stored")
         # A restore happens completely, or not at all.
@@ -143,11 +189,13 @@ class Sequence:
             equal(here.kubectl("get", "secrets", "-o=name"), "", "the Secrets after the restore")
             self.written.clear()
         self.check(here)
+        if not self.valid:
+            self.issue(here, "carl")
 
     def rejoin(self) -> None:
         """A node leaves and joins, and one of the two is interrupted, while another operation runs."""
         pick = self.random
-        here, node = pick.sample(nodes, 2)
+        here, node = self.pick(2)
         other, fault = pick.choice(OPERATIONS), pick.choice(["nothing", "a crash", "a power loss", "a partition"])
         delay, head_start, kills = pick.expovariate(2), pick.uniform(0, 3), pick.random() < 0.5
         command = "coxctl leave"
@@ -155,7 +203,7 @@ class Sequence:
         self.write(here)
         if pick.random() < 0.7:
             node.coxctl("leave")
-            command = here.coxctl("token", "create").strip()
+            command = here.coxctl("token", "create", *node.role_flags()).strip()
         print(f"# {here.name}: {other}; {node.name}: {command[:12]}, {fault} after {delay:.2f} s, {kills=}", flush=True)
         with ThreadPoolExecutor() as pool:
             running = pool.submit(lambda: time.sleep(1) or here.interrupted("coxctl " + other))
@@ -165,8 +213,8 @@ class Sequence:
         node.take_image()
 
     def disaster(self) -> None:
-        """Two nodes are lost, and the third loses power as it recovers."""
-        here, *lost = self.random.sample(nodes, 3)
+        """All nodes but one are lost, and that one loses power as it recovers."""
+        here, *lost = self.pick(len(nodes))
         other, lines, polls = self.random.choice(OPERATIONS), self.random.randint(1, 8), self.random.randint(0, 20)
         print(f"# {here.name}: recover, after {lines} lines of {other}", flush=True)
         self.edit(here)
@@ -194,8 +242,120 @@ class Sequence:
             node.coxctl("leave", "--force")
             node.join(here)
         self.settle(here, {other: 1})
-        for node in nodes:
-            node.take_image()
+        self.take_images()
+
+    def wrong_clock(self) -> None:
+        """One host's clock is off for a while. A user is revoked meanwhile, there or on another host."""
+        pick = self.random
+        here, victim = self.pick(2)
+        offset = pick.choice([-110, 110, -10 * MINUTE, 10 * MINUTE, -3 * YEAR, 7 * YEAR, 20 * YEAR])
+        operator, other = pick.choice([victim, victim, here]), pick.choice(OPERATIONS)
+        reboots, seconds, user = pick.random() < 0.3, pick.uniform(5, 60), f"user-{len(self.tokens)}"
+        print(f"# {victim.name}: {offset} s off for {seconds:.0f} s, {reboots=}; {operator.name}: revoke", flush=True)
+        self.edit(here)
+        self.issue(here, user)
+        victim.set_clock(offset)
+        if reboots:
+            victim.power_off()
+            start_together([victim], "timeout 10 ")
+        code = operator.interrupted(f"coxctl revoke user {user}")
+        if code == 0:
+            del self.valid[user]
+            self.revoked.add(user)
+        time.sleep(seconds)
+        self.check_certificates(here)
+        self.write(here)
+        self.settle(here, {other: here.interrupted("coxctl " + other)})
+
+    def pauses(self) -> None:
+        """A host stalls, as on a busy hypervisor, while the operator runs doctor there."""
+        (node,) = self.pick(1)
+        for seconds in [self.random.uniform(0.5, 4) for _ in range(4)]:
+            print(f"# {node.name}: a pause of {seconds:.1f} s", flush=True)
+            self.write(node)
+            pause = node.pause(seconds)
+            output = node.shell("coxctl doctor")[1]
+            pause.join()
+            equal(len(nodes) == 1 and "leave --force" in output, False, f"it would delete the only node: {output}")
+        self.settle(node, {})
+
+    def move(self) -> None:
+        """One or two hosts get new addresses, or swap them. The first attempt to register them may fail."""
+        pick = self.random
+        here, *others = self.pick(len(nodes))
+        moved = others[: pick.randint(1, 2)] or [here]
+        free = sorted({f"{namespaces.NETWORK}.{number}" for number in range(50, 60)} - {n.address for n in nodes})
+        swaps = len(moved) == 2 and pick.random() < 0.6
+        addresses = [node.address for node in reversed(moved)] if swaps else pick.sample(free, len(moved))
+        stopped = [node for node in nodes if node not in moved] if pick.random() < 0.6 else []
+        patience, repeats = pick.uniform(0.1, 8), pick.random() < 0.5
+        print("#", *(f"{node.name} to {to};" for node, to in zip(moved, addresses, strict=True)), end=" ")
+        print(f"{len(stopped)} others are off, {patience=:.1f} {repeats=}", flush=True)
+        self.write(here)
+        for node in moved + stopped:
+            node.power_off()
+        for node, address in zip(moved, addresses, strict=True):
+            node.move(address)
+        start_together(moved, f"timeout {patience} ")
+        if repeats:
+            for code, output in start_together(nodes):
+                equal(code, 0, f"coxctl start completes the change of address: {output}")
+        self.settle(here, {})
+        for node in moved:
+            node.has_moved = False
+        self.take_images()
+
+    def comeback(self) -> None:
+        """One host replaces the cluster. The lost hosts return in groups, between the operations on the new one."""
+        pick = self.random
+        here, *lost = self.pick(len(nodes))
+        way = pick.choice(["recover", "restore", *["standby promote"] * (len(servers()) == len(nodes) - 1 == 3)])
+        self.edit(here)
+        self.write(here)
+        if way == "standby promote":
+            standby = next(node for node in nodes if node.role == STANDBY)
+            eventually("it has caught up", lambda: standby.coxctl("standby", "status").startswith("0 revisions"), 60)
+            here.role, standby.role = STANDBY, SERVER
+            here, lost = standby, [node for node in nodes if node is not standby]
+        cut = pick.randint(0, len(lost))
+        events: list[str | list[LabHost]] = [group for group in (lost[:cut], lost[cut:]) if group]
+        events += pick.sample(["restart", "revoke keys", "certs renew --authority", "secrets rotate"], 2)
+        pick.shuffle(events)
+        print(f"# {here.name}: {way}, then", [e if isinstance(e, str) else [n.name for n in e] for e in events])
+        self.replace_cluster(here, lost, way if lost else "restore")
+        for event in events:
+            if isinstance(event, str):
+                here.coxctl(*event.split())
+            else:
+                start_together(event, "timeout 15 ")
+            self.check_one_cluster([node for node in servers() if node.is_on()])
+        for node in lost:
+            eventually(f"{node.name} steps down", lambda node=node: node.findings()[0]["check"] == "replaced", 90, 1)
+            equal(follow(node.findings()[0], node), True)
+        self.settle(here, {"revoke keys": 0} if "revoke keys" in events else {})
+        self.take_images()
+
+    def replace_cluster(self, here: LabHost, lost: list[LabHost], way: str) -> None:
+        """Loses no write: the survivor or the snapshot has them all."""
+        source: list[object] = [SHARED / "last.db"]
+        if way == "restore":
+            shutil.copy(here.dir / "cluster.key", KEY)
+            saved = here.coxctl("snapshot", "save", S3_URL if self.has_bucket else source[0])
+            if self.has_bucket:
+                (SHARED / "s3").write_text(S3_CREDENTIALS)
+                flags = "--snapshot-s3-endpoint", BUCKET.endpoint, "--snapshot-s3-credentials-file", SHARED / "s3"
+                source = [saved.split()[1], *flags]
+        elif way == "recover":
+            self.check_one_cluster([here])
+        for node in lost:
+            node.power_off()
+        if way == "restore":
+            here.power_off()
+            here.boot()
+            run("find", here.disk, "-mindepth", 1, "-delete")
+            here.create("restore", *source, "--cluster-key", KEY)
+        else:
+            here.coxctl(*way.split())
 
     def edit(self, here: LabHost) -> None:
         self.tokens.append(f"token-{len(self.tokens)}")
@@ -222,38 +382,39 @@ class Sequence:
         elif lines:
             here.interrupted("coxctl " + command, lines, kills=True)
         elif here.shell("coxctl " + command)[0] == 0:
-            self.is_revoked |= command.startswith("revoke")
+            if command.startswith("revoke"):
+                self.revoked.add("ann")
             if command.startswith("config"):
                 equal(self.tokens[-1] in here.coxctl("config", "get"), True, "the change is stored")
 
-    def check(self, here: LabHost) -> None:
-        equal(here.coxctl("config", "diff"), "All nodes follow the specification.\n")
-        valid = re.search(r"token-\d+", here.coxctl("config", "get"))[0]
-        for node in nodes:
-            server = f"https://{node.address}:6443"
-            for token in self.tokens:
-                status = run("curl", "-sko/dev/null", "-w%{http_code}", "--oauth2-bearer", token, server + "/api")
-                equal(status, "200" if token == valid else "401", f"{token} on {node.name}")
-            if self.is_revoked:
-                # After revoke keys, a client that verifies the server would not even ask it.
-                flags = "-s", server, "--insecure-skip-tls-verify"
-                output = kubectl(*flags, "get", "--raw=/api", config=str(SHARED / "ann"), check=False)[1]
-                equal("logged in" in output, True, f"the revoked user on {node.name}: {output}")
-            stored = node.kubectl("-s", server, "get", "secrets", "-o=name").split()
-            equal(self.written - set(stored), set(), f"the writes that {node.name} has lost")
+
+def long_steps(pick: random.Random, shape: str) -> list[str]:
+    if "COXSWAIN_STEPS" in os.environ:
+        return os.environ["COXSWAIN_STEPS"].split(",")
+    kinds = ["pauses", "move", "comeback"]
+    if shape != "one":
+        kinds += ["step", "step", "storm", "storm", "rejoin", "disaster", *["wrong_clock"] * HAS_CLOCKS]
+    return pick.choices(kinds, k=4)
 
 
 def sequence(seed: int) -> Callable[[], None]:
     def test() -> None:
-        one = Sequence(seed)
-        for _ in range(2 if LONG else 1):
+        if not LONG:
+            one = Sequence(seed, "three", has_bucket=False)
             one.step()
             one.random.choice([one.storm, one.storm, one.rejoin, one.disaster])()
+            return
+        pick = random.Random(f"plan {seed}")
+        shape = os.environ.get("COXSWAIN_SHAPE", pick.choice([*SHAPES, "three", "arbiter"]))
+        one = Sequence(seed, shape, has_bucket=pick.random() < 0.5)
+        for name in long_steps(pick, shape):
+            getattr(one, name)()
 
     test.__name__ = f"hosts_converge_with_seed_{seed}"
     return test
 
 
-isolate()
+isolate(own_clocks=HAS_CLOCKS)
+BUCKET = Bucket(namespaces.OWN)
 FIRST, COUNT = int(os.environ.get("COXSWAIN_SEED", 1)), int(os.environ.get("COXSWAIN_SEEDS", 10 if LONG else 1))
 main([sequence(seed) for seed in range(FIRST, FIRST + COUNT)])
