@@ -270,7 +270,8 @@ def follow(finding: dict[str, str], here: LabHost) -> bool:
     elif match := re.match(r"Run coxctl start there, or (.*) here", cure):
         node = next(node for node in nodes if node.address in finding["problem"])
         node.boot()
-        if node.shell("coxctl start")[0] != 0:
+        # A standby starts even if it cannot reach the cluster.
+        if (node.role == STANDBY and node.pkill(0, "coxswain")) or node.shell("coxctl start")[0] != 0:
             here.shell(match[1])
     elif match := re.match(r"Start the host (m\d), or repair the network", cure):
         named[match[1]].boot()
