@@ -1,5 +1,6 @@
 """A mock of one S3 bucket for small objects, in this process. It checks no signature, and has no multipart uploads."""
 
+import contextlib
 import http.server
 import socketserver
 import threading
@@ -34,9 +35,10 @@ class _Handler(http.server.BaseHTTPRequestHandler):
     def respond(self, status: int, body: bytes = b"") -> None:
         self.send_response(status)
         self.send_header("Content-Length", str(len(body)))
-        self.end_headers()
-        if self.command != "HEAD":
-            self.wfile.write(body)
+        with contextlib.suppress(ConnectionError):  # the client may have lost power
+            self.end_headers()
+            if self.command != "HEAD":
+                self.wfile.write(body)
 
     def key(self) -> str:
         return urllib.parse.unquote(urllib.parse.urlsplit(self.path).path[1:].partition("/")[2])

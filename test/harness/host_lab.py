@@ -152,7 +152,8 @@ class LabHost(Master):
         run("cp", "-a", SHARED / f"{self.name}.image", self.dir)
 
     def diagnosis(self) -> dict[str, Any]:
-        return json.loads(self.coxctl("doctor", "-o", "json", "--timeout=10s", check=False)[1])
+        # Log lines may follow, such as that a certificate has expired.
+        return json.loads(self.coxctl("doctor", "-o", "json", "--timeout=10s", check=False)[1].partition("\n")[0])
 
 
 nodes: list[LabHost] = []  # the hosts that the cluster should have
