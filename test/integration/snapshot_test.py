@@ -64,7 +64,7 @@ def status_tells_what_is_in_it():
     # And etcdctl says the same of it. It counts entries of all kinds.
     theirs = json.loads(etcdctl("", "snapshot", "status", saved, "-w", "json"))
     equal((theirs["hash"], theirs["revision"], theirs["totalSize"]), (status["hash"], status["revision"], status["totalSize"] - 32))
-    equal(theirs["totalKey"], status["totalVersion"] + 1 + 1 + 2 + 2, "a lease, a role, two users, two facts about them")
+    equal(theirs["totalKey"], status["totalVersion"] + 1 + 1 + 2 + 2 + 1, "a lease, a role, two users, two facts about them, the origin")
 
 
 def damage_anywhere_is_told_and_refused():
