@@ -233,7 +233,7 @@ class LocalClient final : public api::Client, public std::enable_shared_from_thi
         for (int attempt = 1;; ++attempt) {
             known =
                 server.definitions().find(request.api_group, request.api_version, request.resource);
-            if (known == nullptr) co_return api::no_such_path();
+            if (known == nullptr) co_return unknown_api_path(server.caches());
             const SchemaPin schema(*known);
             auto result = co_await call(known, write);
             if (result || !api::is_conflict(result.error()) || attempt == kMaxSchemaAttempts ||

@@ -26,7 +26,7 @@ sources = files(
   'proxy/links.cc', 'proxy/pass_on.cc', 'proxy/pod_streams.cc', 'proxy/resource_proxy.cc', 'registry/bootstrap.cc', 'registry/deletion.cc',
   'registry/field_managers.cc', 'registry/identity.cc', 'registry/in_schema.cc', 'registry/in_term.cc', 'registry/master_endpoints.cc', 'registry/policy.cc',
   'admission/claim_status.cc', 'admission/node_requests.cc', 'admission/param_access.cc', 'auth/token_file.cc', 'http/routes.cc',
-  'cache/followers.cc', 'http/request.cc', 'http/request_metrics.cc', 'http/watch_stream.cc', 'operations/watch_set.cc',
+  'cache/followers.cc', 'cache/undecrypted.cc', 'admission/undecrypted.cc', 'http/request.cc', 'http/request_metrics.cc', 'http/watch_stream.cc', 'operations/watch_set.cc',
   'flow/client_connection.cc', 'flow/consumer.cc', 'flow/defaults.cc', 'flow/dump_handler.cc', 'flow/fair_queue.cc', 'flow/flow_control.cc',
   'flow/load_handler.cc', 'flow/matching.cc', 'flow/memory_budget.cc', 'flow/memory_guard.cc', 'flow/priorities.cc', 'flow/request_log.cc',
   'flow/seats.cc', 'flow/shedding.cc', 'flow/ticket.cc', 'flow/usage.cc', 'http/list_response.cc',

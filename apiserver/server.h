@@ -77,6 +77,7 @@ class ApiServer {
     bool is_configured_ = false;
     std::atomic<bool> is_bootstrapped_ = false;  // the sequencer is
     std::atomic<int> unbootstrapped_ = 0;        // among all workers
+    std::atomic<int> incomplete_ = 0;  // the workers that have not yet done every step
 
     Worker sequencer_;
     std::vector<Worker*> workers_;  // the others
@@ -86,7 +87,9 @@ class ApiServer {
 
 // What a first start makes, and every start checks: system namespaces, RBAC's default roles and
 // bindings, the service `kubernetes` with its endpoints, and what other API servers need to
-// authenticate its users. Answers whether all of it stands.
-base::Task<void> bootstrap_cluster(Worker& server, MasterEndpoints& endpoints);
+// authenticate its users. Returns an error unless the server can serve requests. A step that it can
+// serve without, and that fails with Internal, such as for lack of a KMS plugin, sets `*postponed`.
+base::Task<void> bootstrap_cluster(Worker& server, MasterEndpoints& endpoints,
+                                   base::Status* postponed);
 
 }  // namespace apiserver

@@ -11,6 +11,7 @@
 #include "apiserver/proxy/api_services.h"
 #include "apiserver/server.h"
 #include "base/beat.h"
+#include "base/conditions.h"
 #include "base/file.h"
 #include "base/log.h"
 
@@ -59,6 +60,7 @@ Worker::Worker(ApiServer& server, base::Loop& loop, std::shared_ptr<kvstore::Cli
           *store_, caches_, tasks_, leader() != nullptr ? &leader()->store_probe() : nullptr)),
       watches_(loop) {
     ++server_.unbootstrapped_;
+    ++server_.incomplete_;
     definitions_.on_change = [this](const auto& definition) { end_watches(definition); };
 }
 
@@ -85,6 +87,10 @@ base::Task<Authenticated> Worker::authenticate_token(std::string token,
                                                      Waiter waiter) {
     return server_.authentication_.authenticate_token(this, std::move(token), std::move(audiences),
                                                       std::move(waiter));
+}
+
+bool Worker::all_complete() const {
+    return server_.incomplete_ == 0;
 }
 
 bool Worker::all_bootstrapped() const {
@@ -142,6 +148,9 @@ base::Status Worker::start() {
 base::Awaitable<void> Worker::bootstrap() {
     const auto& serving = options().http.tls;
     const net::ServerTls* const tls = leader() == nullptr && serving ? &*serving : nullptr;
+    base::Retry retry({base::Millis(250), base::Millis(5000)});
+    bool was_complete = false;
+    bool has_logged_postponement = false;
     for (bool has_logged = false; !tasks_.stopping();) {
         base::Status done = base::unavailable("the caches are not loaded");
         const bool is_trying = caches_.ready() && tokens().is_ready() &&
@@ -149,12 +158,19 @@ base::Awaitable<void> Worker::bootstrap() {
         ApiServices* const services = api_services_.get();
         const std::string cas = is_trying && tls != nullptr ? published_cas(*tls, *services) : "";
         if (is_trying) done = base::Status();
+        base::Status postponed;
         if (is_trying && leader() == nullptr) {
             // After a reload this enqueues the CRDs, also where no request asks for one.
             definitions_.all();
-            done = co_await bootstrap_cluster(*this, *server_.endpoints_);
+            done = co_await bootstrap_cluster(*this, *server_.endpoints_, &postponed);
         }
-        if (done && http_) done = co_await api_services_->refresh_identity();
+        if (done && http_) {
+            const base::Status refreshed = co_await api_services_->refresh_identity();
+            // Its CA is encrypted like a Secret, and only aggregated APIs need it.
+            if (!refreshed)
+                (refreshed.error().code == base::Code::kInternal ? postponed : done) = refreshed;
+        }
+        if (done && postponed && !std::exchange(was_complete, true)) --server_.incomplete_;
         if (done && !std::exchange(bootstrapped_, true)) {
             store_probe_->trouble("");  // starts the first probe
             server_.is_bootstrapped_ = true;
@@ -166,8 +182,12 @@ base::Awaitable<void> Worker::bootstrap() {
                          ? "the datastore has no leader, so writes are not possible"
                          : "the bootstrap objects have not been created yet",
                      done.error().message);
-        const auto pause =
+        if (done && !postponed && !std::exchange(has_logged_postponement, true))
+            LOG_WARN("apiserver", "serving requests, but the startup is incomplete; retrying: {}",
+                     postponed.error().message);
+        auto pause =
             bootstrapped_ ? options().bootstrap_interval : base::Millis(is_trying ? 250 : 10);
+        if (bootstrapped_ && !was_complete) pause = retry.next_pause(pause);
         if (auto slept = co_await wait_for_new_cas(pause, tls, services, cas); !slept) co_return;
     }
 }

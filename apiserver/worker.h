@@ -91,6 +91,8 @@ class Worker {
     // Keeps the front proxy's certificate current, and in the sequencer the bootstrap objects.
     base::Awaitable<void> bootstrap();
     bool all_bootstrapped() const;
+    // Also the steps of bootstrap() that the server can serve requests without.
+    bool all_complete() const;
     void leave();
     base::Awaitable<void> send_clients_away();
     // The part of stop() that does not wait.

@@ -20,6 +20,7 @@
 #include "apiserver/operations/reviews.h"
 #include "base/clock.h"
 #include "base/log.h"
+#include "apiserver/admission/undecrypted.h"
 
 namespace apiserver {
 
@@ -186,8 +187,9 @@ StaticManifests::Objects Admission::static_objects() const {
 
 bool Admission::is_configured() const {
     if (manifests != nullptr) return true;
-    return std::ranges::any_of(configurations_,
-                               [](const auto* cache) { return !cache->objects().empty(); });
+    return std::ranges::any_of(configurations_, [](const auto* cache) {
+        return !cache->objects().empty() || !cache->is_decrypted();
+    });
 }
 
 const std::vector<const Plugin*>& Admission::plugins_for(const api::Message& object) {
@@ -211,6 +213,7 @@ base::Task<void> Admission::ask_plugins(const api::ResourceInfo& resource,
         base::Status admitted;
         do {
             if (checks.is_pending()) co_await checks.resolve();
+            CO_TRY_VOID(check_plugin_inputs(registry_.caches(), write));
             if (plugin->admit != nullptr)
                 admitted = plugin->admit(admitting);
             else
@@ -251,12 +254,14 @@ base::Task<bool> Admission::mutate(AdmittedWrite write, Rounds* rounds,
                                    const WriteContext& context) {
     bool again = false;
     if (enabled("MutatingAdmissionPolicy")) {
+        CO_TRY_VOID(check_policies_known(registry_.caches(), write));
         const auto began = base::steady_now();
         auto mutated = co_await mutating_policies_->mutate(write, &rounds->of_policies, context);
         latencies_->mutating_policies.observe(write, !mutated, began);
         CO_TRY(again, std::move(mutated));
     }
     if (enabled("MutatingAdmissionWebhook")) {
+        CO_TRY_VOID(check_webhooks_known(registry_.caches(), write));
         const auto began = base::steady_now();
         const WebhookStopwatch stopwatch(context);
         auto mutated = co_await webhooks_->mutate(write, &rounds->of_webhooks, context);
@@ -338,12 +343,14 @@ base::Task<void> Admission::run_validating(const api::ResourceInfo& resource,
 
 base::Task<void> Admission::ask_others(AdmittedWrite write, const WriteContext& context) {
     if (enabled("ValidatingAdmissionPolicy")) {
+        CO_TRY_VOID(check_policies_known(registry_.caches(), write));
         const auto began = base::steady_now();
         auto judged = co_await policies_->judge(write, context);
         latencies_->validating_policies.observe(write, !judged, began);
         if (!judged) co_return judged;
     }
     if (!enabled("ValidatingAdmissionWebhook")) co_return base::Status();
+    CO_TRY_VOID(check_webhooks_known(registry_.caches(), write));
     const auto began = base::steady_now();
     const WebhookStopwatch stopwatch(context);
     auto validated = co_await webhooks_->validate(write, context);
@@ -353,6 +360,7 @@ base::Task<void> Admission::ask_others(AdmittedWrite write, const WriteContext& 
 
 base::Task<void> Admission::admit_request(AdmittedWrite request, const WriteContext& context) {
     CHECK(request.object != nullptr && request.old == nullptr);
+    if (!is_review(*request.asked)) CO_TRY_VOID(check_plugin_inputs(registry_.caches(), request));
     AccessChecks checks(registry_.authorizer());
     const Admitting admitting{registry_, *request.asked, request, context, checks};
     if (std::string_view(request.operation) == "CREATE" && !is_review(*request.asked))

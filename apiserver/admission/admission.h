@@ -102,7 +102,7 @@ class Admission {
     // Policies and validating webhooks.
     base::Task<void> ask_others(AdmittedWrite write, const WriteContext& context);
     bool enabled(std::string_view plugin) const { return !disabled_.contains(plugin); }
-    // Whether the cluster has any webhook or policy.
+    // Whether the cluster has any webhook or policy, including one that cannot be decrypted.
     bool is_configured() const;
     // Those that are on and look at its type, in order.
     const std::vector<const Plugin*>& plugins_for(const api::Message& object);

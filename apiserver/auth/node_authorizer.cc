@@ -290,7 +290,9 @@ AccessDecision NodeAuthorizer::nodes(const std::string& node, const AccessReques
     if (request.subresource == "status" && has_verb(request, {Verb::kUpdate, Verb::kPatch})) {
         // A write to the status of a missing Node gets NotFound.
         const auto& all = api::resource_of<core::Node>();
-        if (own || !caches_.of(all).find(all.storage_key("", request.name))) return allowed();
+        const ObjectCache& cache = caches_.of(all);
+        const std::string key = all.storage_key("", request.name);
+        if (own || (!cache.find(key) && cache.is_decrypted(key))) return allowed();
         return denied(fmt::format("node '{}' cannot modify other nodes", node));
     }
     if (!request.subresource.empty()) return denied("");
@@ -322,8 +324,11 @@ AccessDecision NodeAuthorizer::pods(const std::string& node, const AccessRequest
     if (!request.subresource.empty()) return denied("");
     if (has_verb(request, {Verb::kCreate})) return allowed();
     // One that is not there may be deleted: the node is told so.
-    if (has_verb(request, {Verb::kDelete}) && !request.name.empty())
-        return !found || found->node() == node ? allowed() : elsewhere();
+    if (has_verb(request, {Verb::kDelete}) && !request.name.empty()) {
+        if (found) return found->node() == node ? allowed() : elsewhere();
+        const std::string key = all.storage_key(request.namespace_name, request.name);
+        return caches_.of(all).is_decrypted(key) ? allowed() : elsewhere();
+    }
     if (has_verb(request, {Verb::kGet}))
         return found && found->node() == node ? allowed() : elsewhere();
     if (!has_verb(request, {Verb::kList, Verb::kWatch})) return denied("");

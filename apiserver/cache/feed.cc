@@ -5,6 +5,7 @@
 
 #include "apiserver/cache/object_cache.h"
 #include "apiserver/cache/stored_object.h"
+#include "apiserver/encryption/encrypting_store.h"
 #include "base/activity.h"
 #include "base/clock.h"
 #include "base/conditions.h"
@@ -31,11 +32,6 @@ constexpr std::int64_t kRecalledAtLeast = 1'000;
 constexpr base::Millis kAskProgress{20};
 constexpr base::Millis kRetryMin{50};
 constexpr base::Millis kRetryMax{2000};
-constexpr base::Millis kRetryEncrypted{5000};
-
-bool lacks_encryption_key(const base::Status& status) {
-    return !status && status.error().code == base::Code::kUnimplemented;
-}
 
 base::Status first_failure(const std::vector<base::Status>& results) {
     for (const base::Status& result : results)
@@ -46,6 +42,7 @@ base::Status first_failure(const std::vector<base::Status>& results) {
 // Null if it cannot be decoded. An unchanged object is shared with `cache`, so that a reload does
 // not double the memory. After a restore, equal revisions do not imply equal values.
 CachedPtr cached_from(mvccpb::KeyValue* kv, ObjectCache* cache) {
+    if (is_encrypted(kv->value())) return nullptr;
     auto known = cache->find(kv->key());
     if (known && known->revision() == kv->mod_revision() && known->bytes() == kv->value())
         return known;
@@ -69,11 +66,6 @@ base::Awaitable<void> CacheSet::feed() {
         staged_.clear();
         if (base::steady_now() - began > kRetryMax) retry.start_over();
         const base::Millis pause = ended ? retry.next_pause() : retry.failed(ended.error().message);
-        if (lacks_encryption_key(ended)) {
-            LOG_ERROR("apiserver", "refusing to start the API server: {}", ended.error().message);
-            if (auto slept = co_await base::sleep_for(kRetryEncrypted); !slept) co_return;
-            continue;
-        }
         if (!ended)
             LOG_WARN("apiserver", "the datastore watch ended; reloading the caches: {}",
                      ended.error().message);
@@ -106,7 +98,7 @@ base::Task<std::int64_t> CacheSet::load() {
     Pages pages;
     CO_TRY_VOID(co_await plan_pages(kRoot, kEvents, &pages));
     CO_TRY(const std::int64_t at, co_await plan_pages(kEventsEnd, kRootEnd, &pages));
-    if (pages.size() > kManyPages && may_load_late_) {
+    if (pages.size() > kManyPages) {
         staged(cache_at(kEvents)).set_loading(true);
     } else {
         CO_TRY_VOID(co_await plan_pages(kEvents, kEventsEnd, &pages));
@@ -128,11 +120,6 @@ base::Task<void> CacheSet::load_events_late(std::int64_t at) {
         const base::Status loaded = co_await load_events(at);
         if (watch_has_ended_) co_return base::Status();
         if (loaded) break;
-        if (lacks_encryption_key(loaded)) {
-            may_load_late_ = false;
-            watcher_->cancel();
-            co_return loaded;
-        }
         // An election or a compaction must not end the watches of all other resources.
         LOG_WARN("apiserver", "cannot load the Events into the watch cache; retrying: {}",
                  loaded.error().message);
@@ -153,8 +140,10 @@ base::Task<void> CacheSet::load_events_late(std::int64_t at) {
         follower.caches->loop_.post(
             [caches = follower.caches, content = events.content()]() mutable {
                 caches->cache_at(kEvents).assign(std::move(content));
+                caches->note_undecrypted();
             });
     }
+    note_undecrypted();
     LOG_INFO("apiserver", "loaded {} Events into the watch cache", events.objects().size());
     co_return base::Status();
 }
@@ -173,6 +162,7 @@ base::Task<void> CacheSet::read_pages(Pages* pages, std::int64_t at) {
     next.set_limit(kFirstPage);
     next.set_revision(at);
     if (ready_) base::charge_to(background_);
+    auto* const encrypting = encryption::EncryptingStore::of(store_);
     for (bool more = false; more || !pages->empty();) {
         if (tasks_.stopping() || watch_has_ended_)
             co_return base::cancelled("the cache was stopped");
@@ -181,7 +171,8 @@ base::Task<void> CacheSet::read_pages(Pages* pages, std::int64_t at) {
             next.set_range_end(pages->front().second);
             pages->pop_front();
         }
-        CO_TRY(auto page, co_await store_.range(next));
+        auto reading = encrypting ? encrypting->range_for_cache(next) : store_.range(next);
+        CO_TRY(auto page, co_await std::move(reading));
         more = page.more();
         if (page.kvs().empty()) continue;
         const std::size_t an_object =
@@ -194,13 +185,12 @@ base::Task<void> CacheSet::read_pages(Pages* pages, std::int64_t at) {
             next.set_key(kv.key() + '\0');
             auto* cache = cache_of_key(kv.key());
             if (cache == nullptr) continue;
-            if (is_encrypted(kv.value())) co_return missing_key(kv.key(), kv.value());
             // Only Events are loaded when the caches are ready, and nobody reads those meanwhile.
             ObjectCache& target = ready_ ? *cache : staged(*cache);
             if (const auto object = cached_from(&kv, cache))
                 target.load(object);
             else
-                target.load_undecodable(kv.key());
+                target.load_undecodable(kv.key(), kv.mod_revision(), kv.value());
         }
     }
     co_return base::Status();
@@ -294,6 +284,7 @@ base::Task<void> CacheSet::follow() {
         watch_has_ended_ = !next;
         CO_TRY(auto update, std::move(next));
         std::vector<Change> changes;
+        bool is_unusual = false;
         for (auto& source : update.events) {
             auto* cache = cache_of_key(source->key);
             if (cache == nullptr) continue;
@@ -302,9 +293,11 @@ base::Task<void> CacheSet::follow() {
                 continue;
             }
             CacheEventPtr event = cache->apply(*source);
+            is_unusual = is_unusual || !event;
             if (!followers_.empty())
                 changes.push_back({std::move(source), std::move(event), cache->content().stretch});
         }
+        if (is_unusual) note_undecrypted();
         advance(update.revision);
         publish(std::move(changes), update.revision);
     }

@@ -32,6 +32,7 @@ void CacheSet::become_ready(std::int64_t at) {
     for (auto& [prefix, cache] : caches_)
         cache->reset_subscribers();
     ready_ = true;
+    note_undecrypted();
     // Waiters are woken even if nothing was written since. A restored store may stand lower.
     revision_ = 0;
     advance(at);
@@ -90,6 +91,7 @@ void CacheSet::publish(std::vector<Change> changes, std::int64_t revision) {
         follower->backlog_bytes_ += bytes;
         follower->loop_.post([follower, shared, revision, bytes] {
             follower->backlog_bytes_ -= bytes;
+            bool is_unusual = false;
             for (const auto& [source, event, stretch] : *shared) {
                 ObjectCache* cache = follower->cache_of_key(source->key);
                 cache->share(stretch);
@@ -97,7 +99,9 @@ void CacheSet::publish(std::vector<Change> changes, std::int64_t revision) {
                     cache->apply(event);
                 else
                     cache->apply(*source);
+                is_unusual = is_unusual || !event;
             }
+            if (is_unusual) follower->note_undecrypted();
             follower->advance(revision);
         });
     }

@@ -51,6 +51,19 @@ base::Status ObjectCache::check_loaded() const {
     return api::too_many_requests("storage is (re)initializing", kRetryAfterSeconds);
 }
 
+bool ObjectCache::is_decrypted(std::string_view key) const {
+    const auto it = content_.undecrypted.lower_bound(key);
+    if (it == content_.undecrypted.end()) return true;
+    return key.ends_with('/') ? !it->first.starts_with(key) : it->first != key;
+}
+
+base::Status ObjectCache::check_watchable() const {
+    if (is_decrypted()) return check_loaded();
+    // The client may not be allowed to see the key, which can be in another namespace.
+    const std::string why = "some " + resource_.qualified() + " cannot be decrypted";
+    return api::too_many_requests("storage is (re)initializing: " + why, 1);
+}
+
 base::Status ObjectCache::check_decodable(std::string_view key) const {
     TRY_VOID(check_loaded());
     auto it = content_.undecodable.lower_bound(key);
@@ -77,8 +90,26 @@ base::Status ObjectCache::check_decodable(std::string_view key) const {
     return api::from_status(std::move(status));
 }
 
-void ObjectCache::load_undecodable(std::string key) {
-    content_.undecodable[std::move(key)] = why_undecodable("");
+void ObjectCache::load_undecodable(const std::string& key, std::int64_t revision,
+                                   std::string_view value) {
+    content_.undecodable[key] = why_undecodable(value);
+    if (!is_encrypted(value)) return;
+    content_.undecrypted[key] =
+        std::make_shared<Undecrypted>(Undecrypted{revision, std::string(value)});
+}
+
+void ObjectCache::recover(const std::vector<Recovered>& all) {
+    for (const auto& [key, object] : all) {
+        const bool was_undecrypted = content_.undecrypted.erase(key) == 1;
+        CHECK(was_undecrypted);
+        content_.undecodable.erase(key);
+        if (object)
+            load(object);
+        else
+            load_undecodable(key);
+    }
+    // The history stays valid, because it begins after the last change to each of these keys.
+    reset_subscribers();
 }
 
 void ObjectCache::recalled(std::int64_t since) {
@@ -159,19 +190,24 @@ CacheEventPtr ObjectCache::apply(const kvstore::Event& event) {
     auto made = std::make_shared<CacheEvent>();
     made->revision = record->mod_revision;
     made->previous = find(event.key);
-    if (!event.is_delete) {
+    const bool is_unreadable = !event.is_delete && is_encrypted(record->value);
+    if (!event.is_delete && !is_unreadable)
         made->object =
             Cached::make(resource_, event.key, made->revision, record->value, made->previous.get());
+    if (content_.undecrypted.erase(event.key) > 0 || is_unreadable) {
+        // One side of the change is unknown, so clients have to list again.
+        content_.undecodable.erase(event.key);
+        replace(made->previous, made->object);
+        if (!event.is_delete && !made->object)
+            load_undecodable(event.key, made->revision, record->value);
+        content_.recent.begin(made->revision);
+        reset_subscribers();
+        return nullptr;
+    }
+    if (!event.is_delete) {
         if (!made->object) {
             // The object still exists, so watchers must not see a deletion.
-            content_.undecodable[event.key] = why_undecodable(record->value);
-            return nullptr;
-        }
-        if (made->revision <= progress() && content_.undecodable.erase(event.key) > 0) {
-            // Watches are past its revision, so their clients have to list again.
-            load(made->object);
-            content_.recent.begin(progress());
-            reset_subscribers();
+            load_undecodable(event.key, made->revision, record->value);
             return nullptr;
         }
     } else if (made->previous) {

@@ -49,6 +49,11 @@ class ObjectCache {
         // The hash of its topic, and the order of subscription.
         std::pair<std::size_t, std::uint64_t> place_;
     };
+    // A value as the EncryptingStore returned it.
+    struct Undecrypted {
+        std::int64_t revision;
+        std::string value;
+    };
     // Everything but the subscribers. A copy shares the objects.
     struct Content {
         CachedObjects objects;
@@ -56,10 +61,17 @@ class ObjectCache {
         // cost a cache miss at each step of a lookup.
         absl::btree_map<std::pair<std::size_t, std::string_view>, CachedPtr> by_node;
         std::map<std::string, const char*, std::less<>> undecodable;  // why_undecodable(), by key
+        // Those of `undecodable` that could not be decrypted, with their values.
+        std::map<std::string, std::shared_ptr<const Undecrypted>, std::less<>> undecrypted;
         RecentEvents recent;
         std::size_t bytes = 0;  // of `objects`, as stored
         bool is_loading = false;
         Stretch stretch = std::make_shared<std::atomic<base::SteadyTime>>();
+    };
+    // The outcome of decrypting a value of Content::undecrypted.
+    struct Recovered {
+        std::string key;
+        CachedPtr object;  // null if the plaintext cannot be decoded
     };
     // False ends the iteration.
     using Visit = std::function<bool(const CachedPtr&)>;
@@ -77,12 +89,18 @@ class ObjectCache {
     std::size_t count(std::string_view prefix, std::string_view from = {}) const;
     // InternalError, naming the key, if the value stored at `key` cannot be decoded. A `key` that
     // ends in '/' is a prefix. The methods above show the last decodable state of such an object,
-    // or nothing: check this before reporting that an object does not exist. It includes
-    // check_loaded().
+    // or nothing: check this before reporting that an object does not exist. They never show an
+    // earlier state of an object that cannot be decrypted, because it may be a revoked credential.
+    // It includes check_loaded().
     base::Status check_decodable(std::string_view key) const;
     // TooManyRequests while the objects are still being loaded. In a ready CacheSet, that can only
     // be the case for Events.
     base::Status check_loaded() const;
+    // False if a value at `key`, which is a prefix if it ends in '/', could not be decrypted.
+    bool is_decrypted(std::string_view key = "/") const;
+    // check_loaded(), and TooManyRequests unless is_decrypted(), as in kube-apiserver. No watch is
+    // open meanwhile, and none resumes across a change that could not be decrypted.
+    base::Status check_watchable() const;
     ScanResults& scan_results() { return scan_results_; }
 
     // The events after `revision`, oldest first; false when some of them are no longer kept.
@@ -107,7 +125,10 @@ class ObjectCache {
     // The feed's side.
     void load(const CachedPtr& object);
     void set_loading(bool is_loading) { content_.is_loading = is_loading; }
-    void load_undecodable(std::string key);
+    void load_undecodable(const std::string& key, std::int64_t revision = 0,
+                          std::string_view value = {});
+    // Each key is in Content::undecrypted. It resets the subscribers.
+    void recover(const std::vector<Recovered>& all);
     void loaded(std::int64_t revision) { content_.recent.begin(revision); }
     // After loaded(): what had happened before, in order, and then the revision up to which that is
     // unknown.
@@ -115,8 +136,8 @@ class ObjectCache {
     void recalled(std::int64_t since);
     void clear();
     void reset_subscribers();
-    // Returns the change that subscribers were told of; null if there is none. The event of an
-    // undecodable value may come again with the value decrypted, which resets the subscribers.
+    // Returns the change that subscribers were told of; null if there is none. A change to or from
+    // a value that cannot be decrypted resets them instead.
     CacheEventPtr apply(const kvstore::Event& event);
     // A follower's side: what another cache of the same resource has, and what its apply()
     // returned.
@@ -154,8 +175,8 @@ class CacheSet {
     CacheSet& operator=(const CacheSet&) = delete;
 
     base::Loop& loop() { return loop_; }
-    // Starts the feed: loads everything, then watches; after trouble it loads again. The caches
-    // do not become ready while the store holds values that cannot be decrypted.
+    // Starts the feed: loads everything, then watches; after trouble it loads again. A value that
+    // cannot be decrypted affects only its own cache, and is retried with back-off.
     // `followers` get every change in order, on their own loops, until stop() has returned. One
     // with a backlog above kMaxBacklogBytes is reset instead, and gets the content again.
     void start(std::vector<CacheSet*> followers = {});
@@ -170,6 +191,10 @@ class CacheSet {
     // previous content, so that a request in progress never finds them empty or half loaded.
     bool ready() const { return ready_; }
     std::int64_t revision() const { return revision_; }
+    // Whether any cache has a value that could not be decrypted. Constant time.
+    bool has_undecrypted() const { return has_undecrypted_; }
+    // Whether all built-in resources have been loaded and decrypted at some time since the start.
+    bool has_synced() const { return (sequencer_ != nullptr ? sequencer_ : this)->has_synced_; }
 
     // Returns once the caches hold everything that was acknowledged before the call. Unavailable
     // after `timeout`.
@@ -214,8 +239,7 @@ class CacheSet {
     // Returns the revision that it has loaded. In a large cluster, most objects are Events, which
     // no other request needs. It leaves those to load_events_late().
     base::Task<std::int64_t> load();
-    // Runs beside follow(), and retries until the watch ends. It ends the watch itself if an Event
-    // cannot be decrypted.
+    // Runs beside follow(), and retries until the watch ends.
     base::Task<void> load_events_late(std::int64_t at);
     base::Task<void> load_events(std::int64_t at);
     // Key ranges, by their first key and their end.
@@ -229,6 +253,14 @@ class CacheSet {
     // after this process was started anew. As much as the store has and the caches keep.
     base::Task<void> recall(std::int64_t at);
     base::Task<void> recall_since(std::int64_t since, std::int64_t at);
+    // Call it when the set of undecrypted values may have changed. In the sequencer, it starts
+    // retry_decryption().
+    void note_undecrypted();
+    // Runs until no cache has an undecrypted value.
+    base::Awaitable<void> retry_decryption();
+    // One round for one cache. It begins after the key `*cursor`, and leaves there where the next
+    // round continues. Returns the last failure.
+    base::Task<void> decrypt_some(ObjectCache* cache, std::string* cursor);
     ObjectCache* cache_of_key(std::string_view key);
     ObjectCache& cache_at(std::string_view prefix);
     void advance(std::int64_t revision);
@@ -262,8 +294,9 @@ class CacheSet {
     std::uint64_t next_waiter_ = 0;
     bool ready_ = false;
     base::AccountPtr background_;
-    // Cleared once an Event cannot be decrypted, which must keep the caches from becoming ready.
-    bool may_load_late_ = true;
+    bool has_undecrypted_ = false;
+    bool is_retrying_decryption_ = false;
+    std::atomic<bool> has_synced_ = false;  // of the sequencer
     bool watch_has_ended_ = false;
     // The changes to Events since the revision that is being loaded.
     std::vector<std::shared_ptr<const kvstore::Event>> late_changes_;

@@ -208,8 +208,8 @@ base::Error undecodable_value(std::string_view key, const char* why) {
 }
 
 base::Error missing_key(std::string_view key, std::string_view bytes) {
-    if (bytes == kRejectedPlaintext)
-        return {base::Code::kUnimplemented,
+    if (bytes.starts_with(kRejectedPlaintext))
+        return {base::Code::kInternal,
                 fmt::format("{} is not encrypted; add the provider `identity: {{}}` to "
                             "--encryption-provider-config",
                             key)};
@@ -217,7 +217,7 @@ base::Error missing_key(std::string_view key, std::string_view bytes) {
     const auto is_text = [](char c) { return c >= ' ' && c <= '~'; };
     const std::string_view start = bytes.substr(0, 256);
     const std::string_view text(start.begin(), std::ranges::find_if_not(start, is_text));
-    return {base::Code::kUnimplemented,
+    return {base::Code::kInternal,
             fmt::format("{} is encrypted with {}, and that key is missing or wrong; add it to "
                         "--encryption-provider-config",
                         key, text.substr(0, text.rfind(':')))};

@@ -21,9 +21,9 @@ std::unique_ptr<api::Message> decode_stored(const api::ResourceInfo& resource,
 // Whether the value is encrypted at rest. Above the EncryptingStore, that means that it could not
 // be decrypted.
 bool is_encrypted(std::string_view bytes);
-// Stands for a plaintext value of a resource whose providers do not include identity.
+// Precedes a plaintext value of a resource whose providers do not include identity.
 inline constexpr std::string_view kRejectedPlaintext = "k8s:enc:rejected-plaintext";
-// The error (Unimplemented) for such a value. It names the missing provider or key.
+// The error (Internal) for such a value. It names the missing provider or key.
 base::Error missing_key(std::string_view key, std::string_view bytes);
 // Follows an encrypted value that the key which it names has failed to decrypt.
 inline constexpr std::string_view kFailedDecryption = "\nfailed-decryption";

@@ -117,6 +117,22 @@ bool accept_names(CustomResourceDefinition* definition, const std::vector<Defini
     return established(true, "InitialNamesAccepted", "the initial names have been accepted");
 }
 
+base::Status check_extensions_known(CacheSet& caches) {
+    if (!caches.has_undecrypted()) return {};
+    for (const auto* resource :
+         {&definition_resource(), api::find_kind("apiregistration.k8s.io/v1", "APIService")})
+        if (!caches.of(*resource).is_decrypted())
+            return api::service_unavailable(fmt::format(
+                "the API groups are not known, because some {} cannot be decrypted",
+                resource->qualified()));
+    return {};
+}
+
+base::Error unknown_api_path(CacheSet& caches) {
+    const base::Status known = check_extensions_known(caches);
+    return known ? api::no_such_path() : known.error();
+}
+
 Definitions::Definitions(base::Loop& loop, Registry& registry)
     : Controller("customresourcedefinition-controller", loop, 1),
       registry_(registry),

@@ -62,6 +62,12 @@ class Definitions final : public api::Controller, private ObjectCache::Subscribe
     std::uint64_t generation_ = 1;
 };
 
+// ServiceUnavailable while a CRD or an APIService cannot be decrypted: discovery is incomplete
+// then, and a path that seems unknown may exist.
+base::Status check_extensions_known(CacheSet& caches);
+// The error for a path that no resource matches: that of check_extensions_known(), or NotFound.
+base::Error unknown_api_path(CacheSet& caches);
+
 // Says in the status of `definition` which of its names it has, beside what the `others` of its
 // group have, and whether it is established. False when it says so already.
 bool accept_names(CustomResourceDefinition* definition, const std::vector<DefinitionPtr>& others);

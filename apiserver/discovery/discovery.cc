@@ -306,6 +306,8 @@ json::object legacy_document(std::string_view path, const GroupVersions& all,
 base::Task<bool> serve_discovery(Worker& server, std::shared_ptr<RequestContext> context) {
     std::string path = context->info.path;
     if (path.size() > 1 && path.ends_with('/')) path.pop_back();
+    if (path.starts_with("/apis") || path.starts_with("/openapi"))
+        CO_TRY_VOID(check_extensions_known(server.caches()));
     constexpr std::string_view kOpenapi = "/openapi/v3";
     if (path.starts_with(kOpenapi))
         if (auto other = server.api_services().find(path.substr(kOpenapi.size()))) {

@@ -173,9 +173,15 @@ std::vector<Worker::HealthCheck> Worker::health_checks(bool readiness) const {
         out.emplace_back(std::string("poststarthook/") + hook, bootstrapped);
     out.emplace_back("autoregister-completion", bootstrapped);
     if (readiness) {
-        out.emplace_back("informer-sync",
-                         [this] { return std::string(caches_.ready() ? "" : "not synced"); });
-        out.emplace_back("poststarthook/bootstrap", bootstrapped);
+        // As in kube-apiserver, only a value that is unreadable since the start fails this check.
+        // The load balancer's check ignores it, because the same may be true of every server.
+        out.emplace_back("informer-sync", [this] {
+            if (!caches_.ready()) return std::string("not synced");
+            return std::string(caches_.has_synced() ? "" : "some objects cannot be decrypted");
+        });
+        out.emplace_back("poststarthook/bootstrap", [this] {
+            return std::string(all_bootstrapped() && all_complete() ? "" : "not finished");
+        });
         out.emplace_back("shutdown", [this] {
             return std::string(stopping_ || leaving_ ? "process is shutting down" : "");
         });

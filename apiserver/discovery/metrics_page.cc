@@ -36,7 +36,7 @@ CacheCensus take_census(Worker& server) {
         out.available[fmt::format("{}.{}", resource->version, resource->group)] = true;
         if (resource->storage_prefix.empty()) continue;
         const auto& content = caches.of(*resource).content();
-        if (content.is_loading) continue;
+        if (content.is_loading || !content.undecrypted.empty()) continue;
         out.objects[{std::string(resource->group), std::string(resource->plural)}] = {
             content.objects.size(), content.bytes};
     }

@@ -1,7 +1,6 @@
 #include "apiserver/encryption/encrypting_store.h"
 
 #include <algorithm>
-#include <map>
 
 #include "apiserver/cache/stored_object.h"
 #include "apiserver/encryption/transformer.h"
@@ -19,8 +18,12 @@ namespace {
 
 // What readers get instead of a value that cannot be decrypted.
 std::string unreadable(std::string_view value, const base::Error& error) {
-    if (!is_encrypted(value)) return std::string(kRejectedPlaintext);
+    if (!is_encrypted(value)) return std::string(kRejectedPlaintext).append(value);
     return std::string(value).append(error.code == base::Code::kDataLoss ? kFailedDecryption : "");
+}
+
+base::Error internal_error(const std::string& context, const base::Error& cause) {
+    return {base::Code::kInternal, context + ": " + cause.message};
 }
 
 class DecryptingWatcher final : public kvstore::Watcher {
@@ -32,17 +35,8 @@ class DecryptingWatcher final : public kvstore::Watcher {
     base::Task<kvstore::WatchUpdate> next() override {
         auto update = co_await inner_->next();
         if (!update) co_return update;
-        std::vector<EventPtr> recovered;
-        if (!missed_.empty()) {
-            for (const auto& event : update->events)
-                missed_.erase(event->key);
-            recovered = co_await retry_missed();
-        }
-        for (auto& event : update->events) {
-            if (!missed_.empty()) missed_.erase(event->key);
-            if (needs_decryption(*event)) event = co_await decrypt(event);
-        }
-        update->events.insert(update->events.begin(), recovered.begin(), recovered.end());
+        for (auto& event : update->events)
+            if (transformer_.providers()->covers(event->key)) event = co_await decrypt(event);
         co_return update;
     }
     void cancel() override { inner_->cancel(); }
@@ -57,12 +51,6 @@ class DecryptingWatcher final : public kvstore::Watcher {
         return *record;
     }
 
-    bool needs_decryption(const kvstore::Event& event) const {
-        // A reload may add a rule for a value that another API server already encrypts.
-        return transformer_.providers()->covers(event.key) ||
-               (transformer_.options().automatic_reload && is_encrypted(parse(event.record).value));
-    }
-
     base::Awaitable<EventPtr> decrypt(EventPtr event) {
         // Not copied as a whole: unless it was requested, the datastore may still set `previous`.
         auto out = std::make_shared<kvstore::Event>();
@@ -73,7 +61,8 @@ class DecryptingWatcher final : public kvstore::Watcher {
             auto record = parse(event->previous);
             std::string value(record.value);
             // If it is unreadable, it counts as compacted.
-            const auto before = co_await transformer_.decrypt(event->key, std::move(value));
+            const auto before =
+                co_await transformer_.decrypt(event->key, std::move(value), Patience::kBrief);
             if (before) {
                 record.value = before->plaintext;
                 out->previous = record.encode();
@@ -82,8 +71,7 @@ class DecryptingWatcher final : public kvstore::Watcher {
         auto record = parse(event->record);
         std::string value(record.value);
         if (!event->is_delete) {
-            auto decrypted = co_await transformer_.decrypt(event->key, value);
-            if (!decrypted && !with_previous_) missed_[event->key] = event;
+            auto decrypted = co_await transformer_.decrypt(event->key, value, Patience::kBrief);
             value =
                 decrypted ? std::move(decrypted->plaintext) : unreadable(value, decrypted.error());
         }
@@ -92,36 +80,9 @@ class DecryptingWatcher final : public kvstore::Watcher {
         co_return out;
     }
 
-    // The missed events that can be decrypted by now.
-    base::Awaitable<std::vector<EventPtr>> retry_missed() {
-        std::vector<EventPtr> out;
-        if (std::exchange(checked_generation_, transformer_.generation()) ==
-            transformer_.generation())
-            co_return out;
-        // Calls to a failing KMS plugin hold up the watch, so the next round does the rest.
-        const auto deadline = base::steady_now() + std::chrono::milliseconds(100);
-        for (auto it = missed_.upper_bound(std::exchange(failed_last_, "")); it != missed_.end();) {
-            std::string value(parse(it->second->record).value);
-            const auto readable = co_await transformer_.decrypt(it->first, std::move(value));
-            if (!readable && base::steady_now() > deadline) {
-                if (std::next(it) != missed_.end()) failed_last_ = it->first;
-                break;
-            }
-            const auto entry = it++;
-            if (!readable) continue;
-            EventPtr event = std::move(missed_.extract(entry).mapped());
-            out.push_back(co_await decrypt(std::move(event)));
-        }
-        co_return out;
-    }
-
     std::shared_ptr<kvstore::Watcher> inner_;
     Transformer& transformer_;
     bool with_previous_;
-    // The events whose values were delivered as unreadable and are still current, by key.
-    std::map<std::string, EventPtr> missed_;
-    std::uint64_t checked_generation_ = 0;
-    std::string failed_last_;  // the key after which retry_missed() resumes
 };
 
 }  // namespace
@@ -206,17 +167,49 @@ base::Task<std::shared_ptr<kvstore::Watcher>> EncryptingStore::watch(
     co_return out;
 }
 
-base::Task<void> EncryptingStore::decrypt_values(pb::RangeResponse* response) {
+base::Task<void> EncryptingStore::decrypt_values(pb::RangeResponse* response, bool for_cache) {
+    const Patience patience = for_cache ? Patience::kBrief : Patience::kFull;
+    // As Transformer::decrypt(), with two loads for all values, which were read before them.
+    int key_loads = 0;
     for (auto& kv : *response->mutable_kvs()) {
         if (!transformer_->providers()->covers(kv.key())) continue;
-        auto decrypted = co_await transformer_->decrypt(kv.key(), kv.value());
-        const bool is_final = decrypted || decrypted.error().code == base::Code::kNotFound ||
-                              decrypted.error().code == base::Code::kDataLoss;
-        if (!is_final) co_return decrypted.error().with_context("cannot decrypt " + kv.key());
+        auto decrypted =
+            co_await transformer_->decrypt_with_known_keys(kv.key(), kv.value(), patience);
+        while (key_loads < 2 && transformer_->may_lack_stored_key(kv.key(), decrypted)) {
+            const bool is_first = ++key_loads == 1;
+            const base::Status loaded = co_await transformer_->load_stored_keys(is_first);
+            if (!loaded && !for_cache)
+                co_return loaded.error().with_context("cannot decrypt " + kv.key());
+            decrypted =
+                co_await transformer_->decrypt_with_known_keys(kv.key(), kv.value(), patience);
+        }
+        if (!decrypted && !for_cache && decrypted.error().code == base::Code::kUnavailable)
+            co_return internal_error("cannot decrypt " + kv.key(), decrypted.error());
         kv.set_value(decrypted ? std::move(decrypted->plaintext)
                                : unreadable(kv.value(), decrypted.error()));
     }
     co_return base::Status();
+}
+
+base::Task<pb::RangeResponse> EncryptingStore::range_for_cache(pb::RangeRequest request) {
+    CO_TRY(auto response, co_await inner_->range(std::move(request)));
+    CO_TRY_VOID(co_await decrypt_values(&response, true));
+    co_return response;
+}
+
+base::Task<std::string> EncryptingStore::decrypt_again(std::string key, std::string unreadable) {
+    std::string_view stored = unreadable;
+    if (stored.starts_with(kRejectedPlaintext))
+        stored.remove_prefix(kRejectedPlaintext.size());
+    else if (stored.ends_with(kFailedDecryption))
+        stored.remove_suffix(kFailedDecryption.size());
+    std::string value(stored);
+    auto decrypted = co_await transformer_->decrypt(key, std::move(value));
+    if (decrypted) co_return std::move(decrypted->plaintext);
+    const base::Code code = decrypted.error().code;
+    if (code == base::Code::kNotFound || code == base::Code::kDataLoss)
+        co_return missing_key(key, unreadable);
+    co_return decrypted.error().with_context("cannot decrypt " + key);
 }
 
 base::Task<pb::RangeResponse> EncryptingStore::decrypting_range(pb::RangeRequest request) {
@@ -267,7 +260,7 @@ base::Task<std::optional<pb::TxnResponse>> EncryptingStore::attempt_txn(pb::TxnR
         if (!operation.has_request_put()) continue;
         pb::PutRequest* put = operation.mutable_request_put();
         auto value = co_await providers->encrypt(put->key(), std::move(*put->mutable_value()));
-        if (!value) co_return value.error().with_context("cannot encrypt " + put->key());
+        if (!value) co_return internal_error("cannot encrypt " + put->key(), value.error());
         put->set_value(std::move(*value));
     }
     if (uses_stored_keys) {

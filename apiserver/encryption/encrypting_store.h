@@ -4,9 +4,9 @@
 // through. Each API loop has its own, and uses and destroys it there.
 //
 // A value that no provider can read is never dropped. It is returned with a "k8s:enc:" prefix,
-// which the cache and the registry report as an error. Once the value can be read, a watch that
-// delivered it delivers that event again, at the start of a later update. A watch of the history
-// (WatchOptions::previous) does not.
+// which the cache and the registry report as an error, and which decrypt_again() accepts. If a KMS
+// plugin fails, a watch delivers the value in that form too, but a range or a write fails with
+// Internal, as in kube-apiserver.
 //
 // A write that uses the stored keys commits only if they are unchanged, and is otherwise repeated
 // with the new ones. So once a new key is stored, no API server can write with an older one.
@@ -44,6 +44,12 @@ class EncryptingStore final : public kvstore::Client {
     bool has_health_check() const;
     // What is wrong with the KMS plugins; "" if nothing is.
     std::string health() const;
+
+    // As range(), but like a watch it waits only briefly for a KMS plugin, and returns the values
+    // that it cannot decrypt.
+    base::Task<etcdserverpb::RangeResponse> range_for_cache(etcdserverpb::RangeRequest request);
+    // The plaintext of a value that was returned as unreadable, or why it still is.
+    base::Task<std::string> decrypt_again(std::string key, std::string unreadable);
 
     base::Task<etcdserverpb::RangeResponse> range(etcdserverpb::RangeRequest request) override;
     base::Task<etcdserverpb::PutResponse> put(etcdserverpb::PutRequest request) override;
@@ -86,7 +92,7 @@ class EncryptingStore final : public kvstore::Client {
     // Nullopt, and nothing is written, if the stored keys have changed.
     base::Task<std::optional<etcdserverpb::TxnResponse>> attempt_txn(
         etcdserverpb::TxnRequest request, bool uses_stored_keys);
-    base::Task<void> decrypt_values(etcdserverpb::RangeResponse* response);
+    base::Task<void> decrypt_values(etcdserverpb::RangeResponse* response, bool for_cache = false);
     // No API request rewrites the front-proxy CA, so this does when it is stale.
     base::Awaitable<void> keep_front_proxy_current();
     base::Task<void> rewrite_if_stale(std::string key);

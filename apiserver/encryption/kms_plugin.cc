@@ -29,6 +29,8 @@ constexpr int kHkdfSeed = 1;
 constexpr std::chrono::seconds kHealthyProbeInterval{20};
 constexpr std::chrono::seconds kUnhealthyProbeInterval{3};
 constexpr std::chrono::minutes kSeedLifetime{3};
+constexpr base::Millis kBriefTimeout{1000};
+constexpr base::Millis kFailureLifetime{1000};
 constexpr std::size_t kMaxKeyIdBytes = 1 << 10;
 constexpr std::size_t kMaxDekSourceBytes = 1 << 10;
 constexpr std::size_t kMaxAnnotationBytes = 32 << 10;
@@ -117,10 +119,11 @@ base::Error KmsPlugin::failure(std::string_view why) const {
 }
 
 template <class Response>
-base::Task<Response> KmsPlugin::call(const char* method, std::string request) {
+base::Task<Response> KmsPlugin::call(const char* method, std::string request,
+                                     base::Millis timeout) {
     const std::string path = std::string("/v2.KeyManagementService/") + method;
     const auto began = base::steady_now();
-    const auto bytes = co_await channel_.call(path, std::move(request), config_.timeout);
+    const auto bytes = co_await channel_.call(path, std::move(request), timeout);
     observe_kms_call(config_.name, path, bytes ? "OK" : base::code_name(bytes.error().code),
                      base::steady_now() - began);
     reachable_ = bytes || (bytes.error().code != base::Code::kUnavailable &&
@@ -148,7 +151,8 @@ base::Awaitable<void> KmsPlugin::probe() {
 }
 
 base::Task<void> KmsPlugin::check_status() {
-    CO_TRY(const auto status, co_await call<messages::StatusResponse>("Status", std::string()));
+    CO_TRY(const auto status,
+           co_await call<messages::StatusResponse>("Status", std::string(), config_.timeout));
     if (status.version() != "v2" && status.version() != "v2beta1")
         co_return failure("expected KMS API version v2, got " + status.version());
     if (version_.empty()) version_ = status.version();
@@ -174,8 +178,8 @@ base::Task<void> KmsPlugin::replace_seed(std::string key_id) {
     messages::EncryptRequest request;
     request.set_plaintext(base::random_bytes(kSeedBytes));
     request.set_uid(base::random_uuid());
-    CO_TRY(const auto response,
-           co_await call<messages::EncryptResponse>("Encrypt", request.SerializeAsString()));
+    CO_TRY(const auto response, co_await call<messages::EncryptResponse>(
+                                    "Encrypt", request.SerializeAsString(), config_.timeout));
     if (response.key_id() != key_id)
         co_return failure("Status and Encrypt report different key IDs");
     EncryptedObject object;
@@ -203,14 +207,15 @@ base::Task<std::string> KmsPlugin::encrypt(std::string context, std::string plai
     co_return value;
 }
 
-base::Task<std::string> KmsPlugin::decrypt_key(std::string request) {
+base::Task<std::string> KmsPlugin::decrypt_key(std::string request, base::Millis timeout) {
     constexpr base::Millis kRetryFor{250};
     const auto deadline = base::steady_now() + kRetryFor;
     for (base::Retry retry({.first = base::Millis(20)});;) {
         const base::Millis pause = retry.next_pause();
-        const auto response = co_await call<messages::DecryptResponse>("Decrypt", request);
+        const auto response = co_await call<messages::DecryptResponse>("Decrypt", request, timeout);
         if (response || is_decrypt_failing_ || base::steady_now() + pause > deadline) {
             is_decrypt_failing_ = !response;
+            fails_slowly_ = !response && base::steady_now() > deadline;
             if (!response) co_return response.error();
             co_return std::string(response->plaintext());
         }
@@ -218,7 +223,8 @@ base::Task<std::string> KmsPlugin::decrypt_key(std::string request) {
     }
 }
 
-base::Task<Decrypted> KmsPlugin::decrypt(std::string context, std::string value) {
+base::Task<Decrypted> KmsPlugin::decrypt(std::string context, std::string value,
+                                         Patience patience) {
     EncryptedObject object;
     if (!object.ParseFromString(value)) co_return base::data_loss("the KMS envelope is malformed");
     if (const char* error = envelope_error(object)) co_return base::data_loss(error);
@@ -227,6 +233,11 @@ base::Task<Decrypted> KmsPlugin::decrypt(std::string context, std::string value)
     auto dek = deks_->find(id);
     if (!dek) {
         if (!reachable_) co_return failure("the plugin is unreachable");
+        const bool is_brief = patience == Patience::kBrief;
+        if (is_brief && fails_slowly_) co_return failure("Decrypt has not responded in time");
+        if (base::steady_now() > failures_expire_) recent_failures_.clear();
+        if (const auto it = recent_failures_.find(id); it != recent_failures_.end())
+            co_return it->second;
         base::metrics()
             .counter("apiserver_storage_envelope_transformation_cache_misses_total",
                      "Number of reads that needed a KMS plugin to decrypt their key.")
@@ -236,10 +247,17 @@ base::Task<Decrypted> KmsPlugin::decrypt(std::string context, std::string value)
         request.set_uid(base::random_uuid());
         request.set_key_id(object.key_id());
         *request.mutable_annotations() = object.annotations();
-        CO_TRY(std::string key, co_await decrypt_key(request.SerializeAsString()));
-        if (is_seed ? key.size() < kSeedBytes : !is_aes_key(key))
-            co_return failure("Decrypt returned a key of the wrong length");
-        dek = std::move(key);
+        const base::Millis timeout =
+            is_brief ? std::min(config_.timeout, kBriefTimeout) : config_.timeout;
+        auto key = co_await decrypt_key(request.SerializeAsString(), timeout);
+        if (key && (is_seed ? key->size() < kSeedBytes : !is_aes_key(*key)))
+            key = failure("Decrypt returned a key of the wrong length");
+        if (!key) {
+            if (recent_failures_.empty()) failures_expire_ = base::steady_now() + kFailureLifetime;
+            recent_failures_.emplace(id, key.error());
+            co_return key.error();
+        }
+        dek = std::move(*key);
         deks_->add(id, *dek);
     }
     count_key_use("from_storage", config_.name, object.key_id());

@@ -4,6 +4,7 @@
 // plugin is called only for health checks, and for the first use of a seed. Belongs to one loop,
 // and never blocks it. The caller keeps it alive until its coroutines have returned.
 
+#include <map>
 #include <memory>
 #include <string>
 
@@ -18,6 +19,14 @@ struct Decrypted {
     std::string plaintext;
     // A write would store it with another provider or key.
     bool stale = false;
+};
+
+// How long a decryption may wait for a KMS plugin.
+enum class Patience {
+    kFull,  // the provider's timeout
+    // For the watch cache, where all resources wait: at most a second, and not at all while calls
+    // fail slowly.
+    kBrief,
 };
 
 class KmsPlugin {
@@ -36,16 +45,17 @@ class KmsPlugin {
     // and from three minutes after the last one.
     base::Task<std::string> encrypt(std::string context, std::string plaintext);
     // DataLoss if the value is corrupt. Unavailable if the plugin does not decrypt its seed. After
-    // a call that did not reach the plugin, that is returned at once until a probe does.
-    base::Task<Decrypted> decrypt(std::string context, std::string value);
+    // a call that did not reach the plugin, that is returned at once until a probe does. After any
+    // other failure, it is returned at once for that seed for up to a second.
+    base::Task<Decrypted> decrypt(std::string context, std::string value, Patience patience);
 
   private:
     base::Task<void> check_status();
     base::Task<void> replace_seed(std::string key_id);
     // Repeats a call that fails quickly, unless the previous one failed every attempt.
-    base::Task<std::string> decrypt_key(std::string request);
+    base::Task<std::string> decrypt_key(std::string request, base::Millis timeout);
     template <class Response>
-    base::Task<Response> call(const char* method, std::string request);
+    base::Task<Response> call(const char* method, std::string request, base::Millis timeout);
     base::Error failure(std::string_view why) const;
 
     KmsConfig config_;
@@ -53,6 +63,10 @@ class KmsPlugin {
     base::Status health_;
     bool reachable_ = true;
     bool is_decrypt_failing_ = false;
+    bool fails_slowly_ = false;
+    // By the ID of the seed. Many values share one, and must not cost a call each.
+    std::map<std::string, base::Error> recent_failures_;
+    base::SteadyTime failures_expire_{};
     base::SteadyTime next_probe_{};
     std::string version_;  // of the plugin's API; it must not change
 

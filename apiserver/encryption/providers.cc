@@ -199,7 +199,8 @@ base::Task<std::string> Providers::encrypt(std::string key, std::string plaintex
     co_return data;
 }
 
-base::Task<Decrypted> Providers::decrypt(std::string key, std::string value) const {
+base::Task<Decrypted> Providers::decrypt(std::string key, std::string value,
+                                         Patience patience) const {
     static const Chain kIdentityOnly(1);
     const Chain* chain = find(key);
     if (chain == nullptr) chain = &kIdentityOnly;
@@ -213,7 +214,8 @@ base::Task<Decrypted> Providers::decrypt(std::string key, std::string value) con
         base::Result<Decrypted> out = Decrypted();
         if (provider.type == ProviderType::kKms) {
             std::string envelope(data);
-            out = co_await plugins_.at(provider.kms.name)->decrypt(path, std::move(envelope));
+            out = co_await plugins_.at(provider.kms.name)
+                      ->decrypt(path, std::move(envelope), patience);
         } else {
             out = decrypt_locally(provider, path, data);
         }

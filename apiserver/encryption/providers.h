@@ -45,7 +45,8 @@ class Providers {
     base::Task<std::string> encrypt(std::string key, std::string plaintext) const;
     // With the first provider whose prefix matches and that succeeds. NotFound if none matches,
     // DataLoss for a wrong key or a corrupt value, Unavailable if a KMS plugin failed.
-    base::Task<Decrypted> decrypt(std::string key, std::string value) const;
+    base::Task<Decrypted> decrypt(std::string key, std::string value,
+                                  Patience patience = Patience::kFull) const;
 
   private:
     using Chain = std::vector<ProviderConfig>;

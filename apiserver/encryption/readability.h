@@ -1,7 +1,7 @@
 #pragma once
 // Whether a configuration can decrypt what is stored. The watch cache holds plaintext, so a running
-// API server does not notice that it has lost a key. Its next start does, and then fails.
-// Runs on the loop of the providers' KMS plugins.
+// API server does not notice that it has lost a key. After its next start, that resource is
+// unavailable. Runs on the loop of the providers' KMS plugins.
 
 #include <memory>
 #include <optional>

@@ -137,7 +137,6 @@ base::Awaitable<void> Transformer::reload_for(const std::vector<Transformer*>* w
 base::Awaitable<void> Transformer::run(std::vector<Transformer*> workers) {
     if (options_.file.empty()) co_return;
     for (;;) {
-        const std::uint64_t before = generation_;
         if (options_.automatic_reload && !is_worker()) co_await reload_for(&workers);
         const std::shared_ptr<const Providers> providers = providers_;
         for (const auto& entry : providers->plugins()) {
@@ -146,8 +145,6 @@ base::Awaitable<void> Transformer::run(std::vector<Transformer*> workers) {
             if (entry.second->health()) ++generation_;
             update_health();
         }
-        // Wakes watchers, which then retry what they could not decrypt.
-        if (generation_ != before) store_.request_progress();
         if (auto slept = co_await base::sleep_for(kReloadInterval); !slept) co_return;
     }
 }
@@ -181,14 +178,18 @@ base::Task<void> Transformer::load_stored_keys(bool serializable) {
     co_return base::Status();
 }
 
-base::Task<Decrypted> Transformer::decrypt(std::string key, std::string value) {
+base::Task<Decrypted> Transformer::decrypt_with_known_keys(std::string key, std::string value,
+                                                           Patience patience) {
+    const std::shared_ptr<const Providers> providers = providers_;
+    co_return co_await providers->decrypt(std::move(key), std::move(value), patience);
+}
+
+base::Task<Decrypted> Transformer::decrypt(std::string key, std::string value, Patience patience) {
     // A key is stored before its first use, so the member that returned the value has it, and no
     // quorum is needed. The last attempt is for a client that has moved to another member.
     for (int attempt = 0;; ++attempt) {
-        const std::shared_ptr<const Providers> providers = providers_;
-        auto out = co_await providers->decrypt(key, value);
-        const bool is_unknown = !out && out.error().code == base::Code::kNotFound;
-        if (!is_unknown || !uses_stored_keys(key) || attempt == 2) co_return out;
+        auto out = co_await decrypt_with_known_keys(key, value, patience);
+        if (!may_lack_stored_key(key, out) || attempt == 2) co_return out;
         CO_TRY_VOID(co_await load_stored_keys(attempt == 0));
     }
 }

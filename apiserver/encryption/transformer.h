@@ -47,7 +47,14 @@ class Transformer {
     base::Task<void> load_stored_keys(bool serializable);
 
     // As Providers::decrypt(), but looks for newer stored keys before it gives up.
-    base::Task<Decrypted> decrypt(std::string key, std::string value);
+    base::Task<Decrypted> decrypt(std::string key, std::string value,
+                                  Patience patience = Patience::kFull);
+    // The parts of decrypt(), for a caller that looks for newer keys once for many values.
+    base::Task<Decrypted> decrypt_with_known_keys(std::string key, std::string value,
+                                                  Patience patience);
+    bool may_lack_stored_key(std::string_view key, const base::Result<Decrypted>& result) const {
+        return !result && result.error().code == base::Code::kNotFound && uses_stored_keys(key);
+    }
 
   private:
     using DekCaches = std::map<std::string, std::shared_ptr<DekCache>>;  // by provider name

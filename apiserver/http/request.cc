@@ -294,7 +294,7 @@ base::Task<void> Worker::Request::serve_other() {
 base::Task<void> Worker::Request::dispatch_resource() {
     const auto& info = context_->info;
     context_->resource = resource_named(info);
-    if (context_->resource == nullptr) co_return api::no_such_path();
+    if (context_->resource == nullptr) co_return unknown_api_path(worker_.caches_);
     const auto& resource = *context_->resource;
     const kinds::KindRules& rules = kinds::rules_of(resource);
     CO_TRY_VOID(check_route(resource, info, context_->exchange->method()));
@@ -344,7 +344,7 @@ base::Task<void> Worker::Request::write_custom(decltype(&handle_get) handler) {
         if (!schema.is_outdated(worker_.caches_)) co_return done;
         CO_TRY_VOID(flow::check_deadline());
         const api::ResourceInfo* const resource = resource_named(context_->info);
-        if (resource == nullptr) co_return api::no_such_path();
+        if (resource == nullptr) co_return unknown_api_path(worker_.caches_);
         CO_TRY_VOID(check_route(*resource, context_->info, context_->exchange->method()));
         context_->resource = resource;
         context_->warnings.resize(warnings);

@@ -113,7 +113,7 @@ base::Task<void> handle_watch(Worker& server, std::shared_ptr<RequestContext> co
         CO_TRY_VOID(co_await wait_for_version(server.caches(), version));
     }
     // Clients retry a rejected request by themselves, unlike an error event.
-    CO_TRY_VOID(server.caches().of(*context->resource).check_loaded());
+    CO_TRY_VOID(server.caches().of(*context->resource).check_watchable());
     if (server.stopping())
         co_return api::too_many_requests("The apiserver is shutting down, please try again later.",
                                          1);

@@ -230,8 +230,12 @@ base::Task<ListPage> list_matching(Registry& registry, ListQuery query, Selectio
     }
     const bool one_object =
         !query.name.empty() && (!query.resource->namespaced || !query.namespace_name.empty());
-    CO_TRY_VOID(
-        cache.check_decodable(one_object ? selection.prefix() + query.name : selection.prefix()));
+    const std::string scope = one_object ? selection.prefix() + query.name : selection.prefix();
+    // Upstream gives the cause only for the lists that it passes to the datastore.
+    if (options.resource_version == "0" && !cache.is_decrypted(scope) &&
+        (options.limit == 0 || !options.label_selector.empty() || !options.field_selector.empty()))
+        CO_TRY_VOID(cache.check_watchable());
+    CO_TRY_VOID(cache.check_decodable(scope));
     // As upstream, so that an informer's first list is one request.
     const std::int64_t limit = options.resource_version == "0" ? 0 : options.limit;
     auto page = page_of(&cache, std::move(selection), limit, registry.caches().revision(), "", {});

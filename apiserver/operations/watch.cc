@@ -37,7 +37,7 @@ CacheWatch::CacheWatch(WatchSet& set, ObjectCache& cache, Options options)
 
 base::Result<std::shared_ptr<CacheWatch>> CacheWatch::open(WatchSet& set, ObjectCache& cache,
                                                            std::int64_t revision, Options options) {
-    TRY_VOID(cache.check_loaded());
+    TRY_VOID(cache.check_watchable());
     std::shared_ptr<CacheWatch> watch(new CacheWatch(set, cache, std::move(options)));
     const Options& o = watch->options_;
     std::vector<CacheEventPtr> missed;

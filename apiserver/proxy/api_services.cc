@@ -329,6 +329,9 @@ base::Task<void> ApiServices::write(api::Ptr<APIService> service, Availability n
 // ---- requests
 
 base::Result<std::shared_ptr<net::HttpClient>> ApiServices::client_of(const APIService& service) {
+    // The backend would take every user for anonymous.
+    if (front_proxy_.lacks_certificate())
+        return base::unavailable("the front-proxy CA cannot be read");
     const auto& asked = service.spec().service();
     TRY(const auto endpoint,
         address_of_service(registry_.caches(), asked.namespace_(), asked.name(), port_of(service)));
@@ -384,7 +387,7 @@ base::Task<std::shared_ptr<net::HttpClient>> ApiServices::route(net::Request* re
     CO_TRY(const auto info, parse_request(request->method, request->target));
     CO_TRY_VOID(co_await registry_.authorizer().check(user, access_request(info)));
     const auto service = find(info.path);
-    if (service == nullptr) co_return api::no_such_path();
+    if (service == nullptr) co_return unknown_api_path(registry_.caches());
     if (!is_available(*service))
         co_return api::service_unavailable("the server is currently unable to handle the request");
     auto client = client_of(*service);

@@ -92,7 +92,7 @@ base::Task<FrontProxyAuthority> read_or_make(kvstore::Client* store) {
             revision = found.kvs(0).mod_revision();
             const std::string& value = found.kvs(0).value();
             // A server without the key would replace it with one in plaintext.
-            if (is_encrypted(value) && value != kRejectedPlaintext)
+            if (is_encrypted(value) && !value.starts_with(kRejectedPlaintext))
                 co_return missing_key(kStoreKey, value);
             // One that cannot be parsed is replaced.
             if (auto read = FrontProxyAuthority::from_json(value)) present = *read;
@@ -180,7 +180,9 @@ base::Task<void> FrontProxy::refresh(bool has_backends) {
         CO_TRY(configured, base::read_file(options_.ca_file));
     }
     if (!options_.client_certificate.empty()) co_return co_await publish(std::move(configured));
-    CO_TRY(const auto authority, co_await read_or_make(&registry_.store()));
+    auto stored = co_await read_or_make(&registry_.store());
+    lacks_certificate_ = !stored && identity_.certificate.empty();
+    CO_TRY(const auto authority, std::move(stored));
     const bool is_old = signed_by_ != authority.pair.certificate ||
                         is_not_valid_yet(identity_.certificate, api::wall_now()) ||
                         ends_within(identity_.certificate, kYear / 2, api::wall_now());

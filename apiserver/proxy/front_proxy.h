@@ -27,6 +27,8 @@ class FrontProxy {
     base::Task<void> refresh(bool has_backends);
     // Sets the client certificate. There may be none until refresh() has succeeded.
     void present(net::ClientTls* tls) const;
+    // Whether refresh() has tried to read the CA, and has never succeeded.
+    bool lacks_certificate() const { return lacks_certificate_; }
     const FrontProxyOptions& options() const { return options_; }
 
   private:
@@ -36,6 +38,7 @@ class FrontProxy {
     const FrontProxyOptions options_;
     net::KeyPair identity_;
     std::string signed_by_;
+    bool lacks_certificate_ = false;
 };
 
 // What the store has of the authority.

@@ -28,6 +28,7 @@ base::Result<net::Endpoint> kubelet_of(const Node& node, const KubeletOptions& o
 base::Result<net::Endpoint> find_kubelet(CacheSet& caches, const std::string& node,
                                          const KubeletOptions& options) {
     const auto& nodes = api::resource_of<Node>();
+    TRY_VOID(caches.of(nodes).check_decodable(nodes.storage_key("", node)));
     const auto found = caches.of(nodes).find(nodes.storage_key("", node));
     if (found == nullptr) return api::not_found("nodes", node);
     return kubelet_of(*api::as<Node>(found->object()), options);

@@ -123,7 +123,9 @@ base::Task<Destination> find_node(Worker* server, ProxyName name) {
 base::Result<Destination> find_pod(Worker& server, const std::string& namespace_name,
                                    const ProxyName& name) {
     const auto& pods = api::resource_of<Pod>();
-    const auto found = server.caches().of(pods).find(pods.storage_key(namespace_name, name.name));
+    const std::string key = pods.storage_key(namespace_name, name.name);
+    TRY_VOID(server.caches().of(pods).check_decodable(key));
+    const auto found = server.caches().of(pods).find(key);
     if (found == nullptr) return api::not_found("pods", name.name);
     const auto pod = api::as<Pod>(found->object());
     const std::string address =
@@ -165,8 +167,9 @@ bool is_of_pod(CacheSet& caches, const std::string& namespace_name,
 base::Result<Destination> find_service(Worker& server, const std::string& namespace_name,
                                        const ProxyName& name) {
     const auto& services = api::resource_of<Service>();
-    const auto found =
-        server.caches().of(services).find(services.storage_key(namespace_name, name.name));
+    const std::string key = services.storage_key(namespace_name, name.name);
+    TRY_VOID(server.caches().of(services).check_decodable(key));
+    const auto found = server.caches().of(services).find(key);
     if (found == nullptr) return api::not_found("services", name.name);
     const auto service = api::as<Service>(found->object());
     std::string port_name = name.port;

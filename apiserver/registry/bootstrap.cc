@@ -75,6 +75,11 @@ base::Task<void> ensure_policy(Registry& registry) {
     // The first release wrote no annotations. Once the last object has one, the upgrade from it is
     // complete, and an object without one was written by a user.
     const auto last = find(registry, *policy.back());
+    const auto& last_resource = api::resource_of(policy.back()->GetDescriptor());
+    const auto& last_meta = api::meta_of(*policy.back());
+    if (!last)
+        CO_TRY_VOID(registry.caches().of(last_resource).check_decodable(
+            last_resource.storage_key(last_meta.namespace_(), last_meta.name())));
     const bool is_upgrade = !last || api::annotation(*last->object(), kAutoUpdateKey).empty();
     for (const auto& part : policy) {
         constexpr std::string_view kPart = "system:aggregate-to-";
@@ -225,9 +230,14 @@ base::Task<void> ensure_token_tracking(Registry& registry) {
 
 // When the cluster's contents reject a write, the repair needs the API, so the server must become
 // ready regardless. The next round tries again.
-base::Task<void> unless_rejected(const char* object, base::Task<void> step) {
+base::Task<void> unless_rejected(const char* object, base::Task<void> step,
+                                 base::Status* postponed) {
     const base::Status done = co_await std::move(step);
     if (done) co_return done;
+    if (done.error().code == base::Code::kInternal) {
+        *postponed = done;
+        co_return base::Status();
+    }
     const int status = api::http_status(done.error());
     if (status != 400 && status != 403 && status != 422) co_return done;
     LOG_WARN("apiserver", "cannot create or update {}: {}", object, done.error().message);
@@ -236,7 +246,8 @@ base::Task<void> unless_rejected(const char* object, base::Task<void> step) {
 
 }  // namespace
 
-base::Task<void> bootstrap_cluster(Worker& server, MasterEndpoints& endpoints) {
+base::Task<void> bootstrap_cluster(Worker& server, MasterEndpoints& endpoints,
+                                   base::Status* postponed) {
     for (const char* name : {"default", "kube-system", "kube-public", "kube-node-lease"}) {
         auto ns = std::make_shared<core::Namespace>();
         ns->mutable_metadata()->set_name(name);
@@ -245,13 +256,13 @@ base::Task<void> bootstrap_cluster(Worker& server, MasterEndpoints& endpoints) {
     }
     CO_TRY_VOID(co_await ensure_policy(server.registry()));
     CO_TRY_VOID(co_await unless_rejected("the system PriorityClasses",
-                                         ensure_priority_classes(server.registry())));
+                                         ensure_priority_classes(server.registry()), postponed));
     CO_TRY_VOID(co_await unless_rejected("the ServiceCIDR kubernetes",
-                                         ensure_service_range(server.registry())));
-    CO_TRY_VOID(
-        co_await unless_rejected("the Service kubernetes", ensure_kubernetes_service(server)));
+                                         ensure_service_range(server.registry()), postponed));
+    CO_TRY_VOID(co_await unless_rejected("the Service kubernetes",
+                                         ensure_kubernetes_service(server), postponed));
     CO_TRY_VOID(co_await unless_rejected("the ConfigMap extension-apiserver-authentication",
-                                         ensure_authentication_config(server)));
+                                         ensure_authentication_config(server), postponed));
     // The server works without these, and an admission webhook may be rejecting them.
     auto ensured = co_await flow::ensure_defaults(server.registry());
     if (ensured) ensured = co_await flow::update_conditions(server.registry());
@@ -264,7 +275,7 @@ base::Task<void> bootstrap_cluster(Worker& server, MasterEndpoints& endpoints) {
     if (ensured = co_await sync_local_api_services(&server.registry()); !ensured)
         LOG_WARN("apiserver", "cannot update the local APIServices: {}", ensured.error().message);
     co_return co_await unless_rejected("the endpoints of the Service kubernetes",
-                                       endpoints.publish());
+                                       endpoints.publish(), postponed);
 }
 
 }  // namespace apiserver

@@ -191,5 +191,17 @@ TEST_F(Encryption, UnreadableValuesStayVisible) {
     EXPECT_HAS(missing_key(kSecretPath, get(*store)).message, "add the provider `identity: {}`");
 }
 
+TEST_F(Encryption, AnUnreadableValueIsDecryptedOnceItsKeyIsStored) {
+    store_.set("/keys", "a");
+    ASSERT_TRUE(put(*open_store(), kSecretPath));
+    store_.set("/keys", "b");
+    const auto store = open_store();
+    const std::string unreadable = get(*store);
+    EXPECT_HAS(run(store->decrypt_again(kSecretPath, unreadable)).error().message,
+               "secretbox:v1:a");
+    store_.set("/keys", "ba");
+    EXPECT_EQ(run(store->decrypt_again(kSecretPath, unreadable)).value(), "plain");
+}
+
 }  // namespace
 }  // namespace apiserver::encryption

@@ -164,6 +164,36 @@ TEST_F(WatchTest, AnUndecodableValueIsNotADeletion) {
     EXPECT_EQ(read(*watch, 2), "ADDED a@3, MODIFIED a@5");
 }
 
+TEST_F(WatchTest, AValueThatCannotBeDecryptedHidesItsEarlierStateAndEndsWatches) {
+    put("a", "red");
+    const CachedPtr plaintext = cache_.find(key("a"));
+    const auto watch = open(revision_).value();
+    raw_put("a", "k8s:enc:kms:v2:plugin:data");
+    const std::int64_t hidden = revision_;
+    put("b", "blue");
+    EXPECT_EQ(read(*watch, 1), "over: " + api::expired_reset().message);
+    EXPECT_EQ(cache_.find(key("a")), nullptr);
+    EXPECT_FALSE(cache_.check_decodable(key("a")));
+    EXPECT_TRUE(cache_.check_decodable(key("b")));
+    EXPECT_EQ(api::http_status(open(revision_).error()), 429);
+
+    cache_.recover({{key("a"), plaintext->at(hidden)}});
+    EXPECT_TRUE(cache_.check_decodable("/"));
+    EXPECT_EQ(api::http_status(open(hidden - 1).error()), 410);
+    EXPECT_EQ(read(*open(hidden).value(), 1), fmt::format("ADDED b@{}", revision_));
+}
+
+TEST_F(WatchTest, NoWatchResumesAcrossTheReplacementOfAValueThatCannotBeDecrypted) {
+    for (const bool is_deleted : {true, false}) {
+        raw_put("a", "k8s:enc:kms:v2:plugin:data");
+        is_deleted ? remove("a") : put("a", "red");
+        EXPECT_TRUE(cache_.check_decodable("/"));
+        EXPECT_EQ(cache_.find(key("a")) == nullptr, is_deleted);
+        EXPECT_EQ(api::http_status(open(revision_ - 1).error()), 410);
+        EXPECT_TRUE(open(revision_).has_value());
+    }
+}
+
 TEST_F(WatchTest, DeletingAValueThatWasNeverDecodedExpiresWatches) {
     cache_.load_undecodable(key("a"));
     const auto watch = open(1).value();

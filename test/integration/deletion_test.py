@@ -3,7 +3,7 @@
 
 import copy
 import json
-import pathlib
+import threading
 import time
 
 from harness import Cluster, contains, equal, eventually, main
@@ -273,15 +273,22 @@ def a_corrupt_value_stops_only_the_controllers_that_need_its_resource():
     eventually("the Job controller", lambda: c.kubectl_json("get", "job", "late")["status"].get("startTime"))
 
 
-def the_api_server_does_not_start_on_encrypted_values():
-    c.coxctl("put", "/registry/secrets/default/db", "k8s:enc:aescbc:v1:key1:ciphertext")
+def a_secret_without_its_key_stops_neither_the_start_nor_other_controllers():
+    key = "/registry/secrets/default/db"
+    c.coxctl("put", key, "k8s:enc:aescbc:v1:key1:ciphertext")
     c.cluster("kill-member", "m1")
-    c.cluster("start-member", "m1", check=False)
-    logs = [path for path in pathlib.Path(c.dir).rglob("*log") if path.is_file()]
+    # The command waits for /readyz.
+    starting = threading.Thread(target=lambda: c.cluster("start-member", "m1", check=False))
+    starting.start()
+    eventually("the API", lambda: c.kubectl("create", "deployment", "plugin", "--image=kms"))
     eventually(
-        "the error", lambda: any(b"is encrypted with k8s:enc:aescbc:v1:key1" in log.read_bytes() for log in logs)
+        "its pod", lambda: c.kubectl_json("get", "pods", "-l", "app=plugin")["items"][0]["status"]["conditions"], 90
     )
-    equal(c.kubectl("get", "--raw", "/readyz", check=False)[0], 1)
+    contains(c.kubectl("get", "secrets", check=False)[1], key)
+    contains(c.kubectl("get", "--raw", "/readyz", check=False)[1], "[-]informer-sync failed")
+    c.coxctl("del", key)
+    eventually("readiness", lambda: c.kubectl("get", "--raw", "/readyz"))
+    starting.join()
 
 
 main(
@@ -295,6 +302,6 @@ main(
         a_corrupt_custom_resource_keeps_its_crd,
         only_the_api_servers_own_endpoint_slices_are_removed,
         a_corrupt_value_stops_only_the_controllers_that_need_its_resource,
-        the_api_server_does_not_start_on_encrypted_values,
+        a_secret_without_its_key_stops_neither_the_start_nor_other_controllers,
     ]
 )

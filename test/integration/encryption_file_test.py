@@ -15,6 +15,19 @@ from harness.stores import Store, root, spawn
 
 SECRETS = "/api/v1/namespaces/default/secrets"
 MAPS = "/api/v1/namespaces/default/configmaps"
+ACCOUNTS = "/api/v1/namespaces/default/serviceaccounts"
+ADMISSION = "admissionregistration.k8s.io"
+POD = {"metadata": {"name": "p"}, "spec": {"containers": [{"name": "c", "image": "web"}]}}
+VOLUME = {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}}
+# Their admission reads other resources.
+OTHERS = {
+    "/api/v1/{}/services": {"spec": {"ports": [{"port": 80}]}},
+    "/api/v1/{}/persistentvolumeclaims": {"spec": VOLUME},
+    "/apis/networking.k8s.io/v1/{}/ingresses": {"spec": {"rules": [{"host": "a.test"}]}},
+    "/apis/resource.k8s.io/v1/{}/resourceclaims": {"spec": {}},
+    "/apis/scheduling.k8s.io/v1/priorityclasses": {"value": 1},
+}
+CONDITION = 'coxswain_standing_conditions{type="watch-cache"} '
 IDENTITY = {"identity": {}}
 KMS = {"kms": {"apiVersion": "v2", "name": "fake", "endpoint": f"unix://{root}/kms.sock", "timeout": "500ms"}}
 store = Store("store").start()
@@ -33,8 +46,8 @@ class Server:
         self.command += ["--listen-api", f"127.0.0.1:{self.port}", "--encryption-provider-config", self.file]
         self.command += ["--encryption-provider-config-automatic-reload"]
 
-    def configure(self, *providers):
-        rules = [{"resources": ["secrets"], "providers": providers}]
+    def configure(self, *providers, also=()):
+        rules = [{"resources": ["secrets", *also], "providers": providers}]
         text = {"apiVersion": "apiserver.config.k8s.io/v1", "kind": "EncryptionConfiguration", "resources": rules}
         self.file.with_suffix(".new").write_text(json.dumps(text))
         os.replace(self.file.with_suffix(".new"), self.file)
@@ -60,6 +73,12 @@ class Server:
         """On a new connection, so that the requests reach all workers."""
         status, _, text = self.api.new_connection().send(method, path, {"Content-Type": JSON}, encode(body))
         return status, text.decode()
+
+    def statuses(self, *paths):
+        return [self.send("GET", path)[0] for path in paths]
+
+    def failed_checks(self, path):
+        return re.findall(r"^\[-\](\S+)", self.send("GET", path)[1], re.MULTILINE)
 
     def watch(self, path):
         """Returns a function that gives the type of the next event."""
@@ -109,20 +128,22 @@ def an_unchanged_update_rewrites_only_a_stale_object():
     contains(a.send("GET", "/metrics")[1], 'transformation_type="to_storage",transformer_prefix="k8s:enc:aesgcm:v1:"')
 
 
-def a_missing_key_keeps_the_server_unready():
+def a_missing_key_at_the_start_affects_only_its_resource():
     b.configure(aes("k2"), IDENTITY)
     b.start()
     eventually("the error", lambda: "default/one is encrypted with k8s:enc:aesgcm:v1:k1" in b.log())
-    equal(b.send("GET", "/readyz")[0], 500)
-    b.configure(aes("k1"), IDENTITY)
-    b.start()
+    b.wait("/readyz?balancer")
+    equal(b.statuses("/readyz", "/healthz", "/livez", SECRETS, MAPS), [500, 200, 200, 500, 200])
+    b.reload(aes("k1"), IDENTITY)
     b.wait("/readyz")
+    contains(b.send("GET", SECRETS)[1], '"one"')
 
 
 def a_value_with_an_unknown_key_is_an_error_until_the_key_arrives():
     a.reload(aes("k2", "k1"))
     a.create("two")
     equal([b.send(method, path)[0] for method, path in (("GET", SECRETS), ("DELETE", SECRETS + "/two"))], [500, 500])
+    equal(b.statuses("/readyz", SECRETS + "/one", SECRETS + "?watch=1"), [200, 200, 429])
     b.reload(aes("k1", "k2"))
     b.wait(SECRETS + "/two")
 
@@ -201,11 +222,96 @@ def a_throttled_call_is_repeated():
     equal([secrets(), kms.decrypts_to_fail], ["ADDED", 0])
 
 
+def a_server_that_starts_without_its_plugin_serves_the_other_resources():
+    """The status codes are those of kube-apiserver 1.34.3 with the same plugin."""
+    more = ["configmaps", "limitranges", "validatingwebhookconfigurations." + ADMISSION, "*.apiextensions.k8s.io"]
+    for server in (a, b):
+        server.configure(KMS, aes("k2", "k1"), IDENTITY, also=more)
+    a.start()
+    a.wait("/readyz")
+    equal(a.send("POST", MAPS, {"metadata": {"name": "sealed"}})[0], 201)
+    limits = {"metadata": {"name": "l"}, "spec": {"limits": [{"type": "Container", "max": {"cpu": "1"}}]}}
+    equal(a.send("POST", "/api/v1/namespaces/default/limitranges", limits)[0], 201)
+    for namespace in ("default", "kube-system"):
+        equal(
+            a.send("POST", f"/api/v1/namespaces/{namespace}/serviceaccounts", {"metadata": {"name": "default"}})[0], 201
+        )
+    kms.hangs = True
+    b.start()
+    b.wait("/readyz?balancer")
+    equal(b.statuses("/livez", "/api", "/apis", "/api/v1/nodes", "/api/v1/namespaces/kube-public/secrets"), [200] * 5)
+    equal(b.failed_checks("/healthz"), ["kms-providers"])
+    equal(b.failed_checks("/readyz")[:2], ["kms-providers", "informer-sync"])
+    expected = {"": 500, "?limit=500": 500, "?resourceVersion=0": 429, "?resourceVersion=0&limit=500": 500}
+    expected |= {"?watch=1": 429, "/four": 500, "/four?resourceVersion=0": 500, "/absent": 404}
+    equal({query: b.send("GET", SECRETS + query)[0] for query in expected}, expected)
+    equal(b.statuses(MAPS), [500])
+    equal(b.send("POST", SECRETS, {"metadata": {"name": "new"}})[0], 500)
+    equal(b.send("POST", "/api/v1/namespaces/kube-system/pods", POD)[0], 201)
+    for path, spec in OTHERS.items():
+        status, text = b.send("POST", path.format("namespaces/kube-system"), {"metadata": {"name": "o"}, **spec})
+        equal(status, 201, text)
+    status, text = b.send("POST", "/api/v1/namespaces/default/pods", POD)
+    equal(status, 403, "a pod must not escape a LimitRange that cannot be read")
+    contains(text, "some limitranges cannot be decrypted")
+    eventually("the condition", lambda: CONDITION + "3" in b.send("GET", "/metrics")[1])
+    kms.hangs = False
+    b.wait("/readyz")
+    for _ in range(4):
+        contains(b.send("GET", SECRETS)[1], '"four"')
+    equal(b.send("POST", "/api/v1/namespaces/default/pods", POD)[0], 201)
+    eventually("the condition ends", lambda: CONDITION + "0" in b.send("GET", "/metrics")[1])
+
+
+def no_watch_skips_a_change_that_cannot_be_decrypted():
+    a.start()
+    a.wait("/readyz")
+    before = json.loads(b.send("GET", SECRETS)[1])["metadata"]["resourceVersion"]
+    secrets, accounts = b.watch(SECRETS), b.watch(ACCOUNTS)
+    kms.decrypt_hangs = True
+    patch = {"Content-Type": "application/merge-patch+json"}
+    equal(a.api.send("PATCH", SECRETS + "/four", patch, encode({"stringData": {"k": "new"}}))[0], 200)
+    equal(a.send("DELETE", SECRETS + "/three")[0], 200)
+    equal(a.send("POST", ACCOUNTS, {"metadata": {"name": "meanwhile"}})[0], 201)
+    equal([secrets(), accounts()], ["ERROR", "ADDED"])
+    equal(b.statuses(SECRETS + "/four?resourceVersion=0", SECRETS + "/three", SECRETS + "?watch=1"), [500, 404, 429])
+    # The end of the datastore watch makes the server load all caches again.
+    store.stop()
+    store.start().ready()
+    equal(accounts(), "ERROR")
+    b.wait(ACCOUNTS + "/meanwhile")
+    equal(b.statuses(SECRETS + "/four", SECRETS + "/two"), [500, 200])
+    kms.decrypt_hangs = False
+    b.wait(SECRETS)
+    eventually("the new value", lambda: '"k":"bmV3"' in b.send("GET", SECRETS + "/four?resourceVersion=0")[1])
+    contains(b.send("GET", f"{SECRETS}?watch=1&timeoutSeconds=5&resourceVersion={before}")[1], '"code":410')
+
+
+def webhooks_and_crds_that_cannot_be_decrypted_are_not_taken_as_absent():
+    a.start()
+    a.wait("/readyz")
+    kms.decrypts_to_fail = 1 << 30
+    path = f"/apis/{ADMISSION}/v1/validatingwebhookconfigurations"
+    version = {"name": "v1", "served": True, "storage": True, "schema": {"openAPIV3Schema": {"type": "object"}}}
+    names = {"plural": "widgets", "kind": "Widget"}
+    spec = {"group": "example.com", "scope": "Cluster", "names": names, "versions": [version]}
+    crd = {"metadata": {"name": "widgets.example.com"}, "spec": spec}
+    equal(a.send("POST", "/apis/apiextensions.k8s.io/v1/customresourcedefinitions", crd)[0], 201)
+    equal(a.send("POST", path, {"metadata": {"name": "guard"}})[0], 201)
+    b.wait(path, 500)
+    status, text = b.send("POST", ACCOUNTS, {"metadata": {"name": "guarded"}})
+    equal(status, 403, text)
+    equal(b.statuses("/apis", "/apis/example.com/v1/widgets", "/api/v1/nodes"), [503, 503, 200])
+    kms.decrypts_to_fail = 0
+    b.wait("/apis/example.com/v1/widgets")
+    eventually("the write", lambda: b.send("POST", ACCOUNTS, {"metadata": {"name": "guarded"}})[0] == 201)
+
+
 main(
     [
         an_invalid_file_stops_the_start,
         an_unchanged_update_rewrites_only_a_stale_object,
-        a_missing_key_keeps_the_server_unready,
+        a_missing_key_at_the_start_affects_only_its_resource,
         a_value_with_an_unknown_key_is_an_error_until_the_key_arrives,
         a_file_that_drops_a_key_in_use_waits_for_the_rewrite,
         settings_without_effect_are_reported_and_the_legacy_kind_is_read,
@@ -213,5 +319,8 @@ main(
         a_new_key_id_makes_objects_stale,
         a_hanging_plugin_affects_only_the_values_that_need_it,
         a_throttled_call_is_repeated,
+        a_server_that_starts_without_its_plugin_serves_the_other_resources,
+        no_watch_skips_a_change_that_cannot_be_decrypted,
+        webhooks_and_crds_that_cannot_be_decrypted_are_not_taken_as_absent,
     ]
 )

@@ -47,6 +47,7 @@ class FakeKms:
     def __init__(self, path):
         self.key_id = b"kek-1"
         self.hangs = False
+        self.decrypt_hangs = False
         self.decrypts_to_fail = 0
         self.listener = socket.socket(socket.AF_UNIX)
         self.listener.bind(path)
@@ -74,6 +75,8 @@ class FakeKms:
                 if kind != DATA or not payload or self.hangs:
                     continue
                 request = fields(payload[5:])
+                if 3 in request and self.decrypt_hangs:
+                    continue
                 headers = header(b":status", b"200") + header(b"content-type", b"application/grpc")
                 if 3 in request and self.decrypts_to_fail > 0:
                     self.decrypts_to_fail -= 1
