@@ -12,8 +12,8 @@ bool is_api_ready(const net::Endpoint& endpoint, base::Millis timeout) {
     const std::string url = "https://" + endpoint.to_string() + "/readyz";
     const net::ClientTls tls{.skip_verify = true};
     auto response = http_call(url, tls, timeout / 2);
-    // This one is open to all, but may be out of date.
-    if (response && response->status / 100 == 4)
+    // This one is open to all, and passes without a KMS plugin, but may be out of date.
+    if (response && response->status != 200)
         response = http_call(url + "?balancer", tls, timeout / 2);
     return response && response->status == 200;
 }
