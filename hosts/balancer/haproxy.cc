@@ -127,9 +127,13 @@ frontend alive
     http-request return status 200
 )";
 
-// Of each connection both its ends: the other load balancer gets the table's keys.
+// The key has both ends of a connection, because the other load balancer gets only the table's keys.
+// HAProxy 2.4 has no `set-var-fmt`, and `concat` reads only variables.
 constexpr const char* kTrack =
-    R"(    tcp-request session set-var-fmt(sess.ends) %[dst]-%[dst_port]-%[src]-%[src_port]
+    R"(    tcp-request session set-var(sess.port) dst_port
+    tcp-request session set-var(sess.client) src
+    tcp-request session set-var(sess.client_port) src_port
+    tcp-request session set-var(sess.ends) dst,concat(-,sess.port),concat(-,sess.client),concat(-,sess.client_port)
     tcp-request session track-sc0 var(sess.ends) table balancers/clients
 )";
 

@@ -1,6 +1,7 @@
 #pragma once
 // What stands in front of API servers: HAProxy's configuration, and keepalived's, which moves an
-// address between two hosts that run HAProxy.
+// address between two hosts that run HAProxy. They may use only what HAProxy 2.4 and keepalived 2.2
+// have.
 
 #include <chrono>
 #include <cstdint>

@@ -8,6 +8,8 @@
 
 #include "base/file.h"
 #include "client/kubeconfig.h"
+#include "hosts/balancer/syntax_check.h"
+#include "hosts/node/config_check.h"
 #include "hosts/node/host_api.h"
 #include "hosts/system/http_call.h"
 #include "hosts/system/progress.h"
@@ -74,6 +76,11 @@ base::Status sync_haproxy(const HaproxySyncOptions& options) {
     const std::string after = with_backends(before, *backends);
     const std::string marker = options.file + ".needs-reload";
     if (after == before && !base::read_file(marker)) return {};
+    // HAProxy may also run in a container.
+    if (const auto program = system_program("haproxy"); program && !options.force)
+        if (const auto valid = check_syntax(haproxy_check(*program), after, ""); !valid)
+            return valid.error().with_context(options.file +
+                                              " was not changed (--force skips this check)");
     say("{} {} with the servers {}", options.dry_run ? "would update" : "updating", options.file,
         fmt::join(haproxy_servers(after), ", "));
     if (options.dry_run) return {};

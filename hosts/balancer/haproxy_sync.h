@@ -19,10 +19,12 @@ struct HaproxySyncOptions {
     std::string kubeconfig;
     std::string reload = "systemctl reload haproxy";  // a shell command
     bool dry_run = false;
+    bool force = false;  // skips `haproxy -c`
 };
 
 // Updates the file and reloads HAProxy if the membership has changed. It changes nothing if no
-// server responds, or if two clusters do. The next call repeats a failed reload. Blocking.
+// server responds, if two clusters do, or if this host has an HAProxy that rejects the new file.
+// The next call repeats a failed reload. Blocking.
 base::Status sync_haproxy(const HaproxySyncOptions& options);
 
 }  // namespace tools

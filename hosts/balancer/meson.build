@@ -3,6 +3,7 @@ sources += files(
   'backends.cc',
   'haproxy.cc',
   'haproxy_sync.cc',
+  'syntax_check.cc',
   'vip.cc',
   'wake_clients.cc',
 )

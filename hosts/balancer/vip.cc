@@ -12,6 +12,7 @@
 #include "base/sha256.h"
 #include "hosts/balancer/backends.h"
 #include "hosts/balancer/haproxy.h"
+#include "hosts/balancer/syntax_check.h"
 #include "hosts/keys/api_names.h"
 #include "hosts/node/config_check.h"
 #include "hosts/system/http_call.h"
@@ -80,42 +81,91 @@ base::Result<VipSetup> vip_setup(const Config& config) {
     return out;
 }
 
-constexpr int kReloadHaproxy = SIGUSR2, kReloadKeepalived = SIGHUP;
+// HAProxy or keepalived, with the file that it reads.
+class BalancerDaemon : public SupervisedDaemon {
+  public:
+    BalancerDaemon(const std::string& name, const std::string& parent, int reload_signal)
+        : SupervisedDaemon(name, parent + "/" + name), reload_signal_(reload_signal) {}
 
-// Starts or reloads HAProxy or keepalived as necessary. An error if it was not running.
-base::Status run_balancer(SupervisedDaemon* daemon, std::vector<std::string> command,
-                          const std::string& config, int reload_signal) {
-    const std::string file = daemon->path("config");
-    TRY_VOID(base::make_directories(fs::path(file).parent_path(), 0700));
-    const bool was_running = daemon->pid() != 0;
-    if (base::read_file(file).value_or("") != config) {
+    // Replaces the file and reloads the program, unless `check` rejects `config`.
+    base::Status configure(const std::string& config, const SyntaxCheck& check) {
+        // The operator may install another release of the program at any time.
+        constexpr int kCallsPerCheck = 10;
+        const std::string file = path("config"), directory = fs::path(file).parent_path();
+        TRY_VOID(base::make_directories(directory, 0700));
+        if (base::read_file(file).value_or("") == config) return {};
+        if (config != checked_ || ++calls_since_check_ == kCallsPerCheck) {
+            verdict_ = check_syntax(check, config, directory);
+            checked_ = config;
+            calls_since_check_ = 0;
+        }
+        TRY_VOID(verdict_);
         say("updating {}", file);
         TRY_VOID(base::write_file_atomic(file, config, 0600));
-        daemon->send(reload_signal);
-        daemon->reset_backoff();
+        reload();
+        reset_backoff();
+        return {};
     }
-    if (!was_running) ::chmod(file.c_str(), 0600);  // keepalived rejects an executable one
-    command.insert(command.end(), {"-f", file});
-    TRY_VOID(daemon->keep_running({std::move(command)}));
-    if (was_running) return {};
-    return base::unavailable(daemon->name() + " is not running yet; see " + daemon->log());
-}
 
-base::Result<std::string> vip_haproxy_config(const MasterHost& host, const Config& config) {
-    TRY(const auto api, net::Endpoint::parse(host.api_url()));
-    HaproxyOptions options{.bind = net::Endpoint{config.store.vip, api.port}.to_string(),
-                           .patience = config.store.vip_patience,
-                           .user = default_haproxy_user(),
-                           .source = hosts::canonical_ip(api.host)};
-    TRY_VOID(add_backends(host, base::Millis(500), &options));
-    if (std::ranges::count(options.masters, host.name(), &NamedHost::name) == 0)
-        return base::unavailable("this node is not a voting member");
+    void reload() const { send(reload_signal_); }
+
+    // Starts the program as necessary, if it has a file. An error if it was not running.
+    base::Status run(std::vector<std::string> command) {
+        const std::string file = path("config");
+        const bool was_running = pid() != 0;
+        // keepalived rejects an executable file.
+        if (!was_running && ::chmod(file.c_str(), 0600) != 0 && errno == ENOENT)
+            return base::errno_error(errno, file);
+        command.insert(command.end(), {"-f", file});
+        TRY_VOID(keep_running({std::move(command)}));
+        if (was_running) return {};
+        return base::unavailable(name() + " is not running yet; see " + log());
+    }
+
+  private:
+    int reload_signal_;
+    std::string checked_;  // the configuration to which `verdict_` applies
+    base::Status verdict_;
+    int calls_since_check_ = 0;
+};
+
+// `backends` is as add_backends() leaves it, and `api` is this node's own API server.
+std::string vip_haproxy_text(HaproxyOptions backends, const Config& config,
+                             const net::Endpoint& api) {
+    HaproxyOptions options = std::move(backends);
+    options.bind = net::Endpoint{config.store.vip, api.port}.to_string();
+    options.patience = config.store.vip_patience;
+    options.user = default_haproxy_user();
+    options.source = hosts::canonical_ip(api.host);
     for (const auto& [name, address] : options.masters)
         options.balancers.push_back({name, address.substr(0, address.rfind(':'))});
     std::string text = haproxy_config(options);
     return text.insert(text.rfind("    http-request return status 503"),
                        "    http-request return content-type text/plain string " +
                            base::hex_encode(base::sha256(text)) + kDigestCondition);
+}
+
+base::Result<std::string> vip_haproxy_config(const MasterHost& host, const Config& config) {
+    TRY(const auto api, net::Endpoint::parse(host.api_url()));
+    HaproxyOptions backends;
+    TRY_VOID(add_backends(host, base::Millis(500), &backends));
+    if (std::ranges::count(backends.masters, host.name(), &NamedHost::name) == 0)
+        return base::unavailable("this node is not a voting member");
+    return vip_haproxy_text(std::move(backends), config, api);
+}
+
+// The membership may not exist yet, so the files are those of a cluster with only this node.
+base::Status check_vip_programs(const Config& config, const std::string& scratch) {
+    TRY(const VipSetup setup, vip_setup(config));
+    TRY(const auto api, net::Endpoint::parse(config.api.listen_api));
+    const std::string name = "this-node";
+    const HaproxyOptions backends{.masters = {{name, api.to_string()}},
+                                  .cluster = "0",
+                                  .with_keepalived = true,
+                                  .proxy_protocol_port = config.api.proxy_protocol_port};
+    TRY_VOID(check_syntax(haproxy_check(setup.haproxy, name),
+                          vip_haproxy_text(backends, config, api), scratch));
+    return check_syntax(keepalived_check(setup.keepalived), keepalived_config(setup.vrrp), scratch);
 }
 
 // HAProxy and keepalived keep running, so the VIP stays where it is.
@@ -130,8 +180,7 @@ void execute_upgraded_program(const std::string& directory, const std::string& f
 class VipService {
   public:
     explicit VipService(const std::string& directory)
-        : haproxy_("haproxy", directory + "/haproxy"),
-          keepalived_("keepalived", directory + "/keepalived") {}
+        : haproxy_("haproxy", directory, SIGUSR2), keepalived_("keepalived", directory, SIGHUP) {}
 
     base::Status update(const std::string& host_directory) {
         TRY(const MasterHost host, MasterHost::open(host_directory));
@@ -142,14 +191,15 @@ class VipService {
         if (auto last = base::read_file(haproxy_.path("config")); last && !config)
             config = std::move(last);
         if (!config) return config.error();
-        TRY_VOID(run_balancer(&haproxy_, {setup.haproxy, "-W", "-db", "-L", host.name()}, *config,
-                              kReloadHaproxy));
-        TRY_VOID(run_balancer(
-            &keepalived_,
-            {setup.keepalived, "--dont-fork", "--log-console", "--no-syslog", "--vrrp", "--pid",
-             "/run/coxswain-keepalived.pid", "--vrrp_pid", "/run/coxswain-vrrp.pid"},
-            keepalived_config(setup.vrrp), kReloadKeepalived));
-        TRY_VOID(end_hung_process());
+        // A program that rejects its new file keeps running, and is restarted, with the old one.
+        const base::Status haproxy_file =
+            haproxy_.configure(*config, haproxy_check(setup.haproxy, host.name()));
+        const base::Status keepalived_file = keepalived_.configure(
+            keepalived_config(setup.vrrp), keepalived_check(setup.keepalived));
+        const base::Status running = run(setup, host.name());
+        TRY_VOID(haproxy_file);
+        TRY_VOID(keepalived_file);
+        TRY_VOID(running);
         return confirm_loaded(*config);
     }
 
@@ -161,6 +211,14 @@ class VipService {
     }
 
   private:
+    base::Status run(const VipSetup& setup, const std::string& node) {
+        TRY_VOID(haproxy_.run({setup.haproxy, "-W", "-db", "-L", node}));
+        TRY_VOID(keepalived_.run({setup.keepalived, "--dont-fork", "--log-console", "--no-syslog",
+                                  "--vrrp", "--pid", "/run/coxswain-keepalived.pid", "--vrrp_pid",
+                                  "/run/coxswain-vrrp.pid"}));
+        return end_hung_process();
+    }
+
     // keepalived checks HAProxy every second, so a heartbeat proves that both work. Counting calls
     // instead of time keeps a paused host from looking like a hang.
     base::Status end_hung_process() {
@@ -186,24 +244,24 @@ class VipService {
         loaded_.clear();
         constexpr int kPatience = 5;  // calls
         if (++misses_ < kPatience) return {};
-        if (misses_ % kPatience == 0) haproxy_.send(kReloadHaproxy);
+        if (misses_ % kPatience == 0) haproxy_.reload();
         return base::unavailable("HAProxy has not loaded " + haproxy_.path("config"));
     }
 
     std::string loaded_;
     int misses_ = 0;
     int silent_calls_ = 0;
-    SupervisedDaemon haproxy_;
-    SupervisedDaemon keepalived_;
+    BalancerDaemon haproxy_;
+    BalancerDaemon keepalived_;
 };
 
 }  // namespace
 
-base::Status check_vip(const Config& config) {
+base::Status check_vip(const Config& config, const std::string& scratch) {
     const std::string& vip = config.store.vip;
     if (vip.empty() || config.standby) return {};
-    const auto setup = vip_setup(config);
-    return setup ? base::Status() : setup.error().with_context("--vip " + vip);
+    const base::Status usable = check_vip_programs(config, scratch);
+    return usable ? usable : usable.error().with_context("--vip " + vip);
 }
 
 bool is_on_link(const std::string& vip) {

@@ -14,9 +14,10 @@ inline constexpr const char* kVipOffLink =
     "it must be an unused address in one of this host's subnets";
 inline constexpr const char* kVipStopped = "coxctl vip is not running";
 
-// Whether this host could serve the VIP of `config`, if that sets one: it is in
-// the VIP's subnet, and has the two programs. Any thread.
-base::Status check_vip(const Config& config);
+// Whether this host could serve the VIP of `config`, if that sets one: it is in the VIP's subnet,
+// and has the two programs, and they accept their configurations. `scratch` is a writable
+// directory; "": the system's temporary one. Any thread.
+base::Status check_vip(const Config& config, const std::string& scratch = "");
 
 // Whether `vip` is a usable address in one of this host's subnets. Any thread.
 bool is_on_link(const std::string& vip);
@@ -25,7 +26,8 @@ bool is_on_link(const std::string& vip);
 base::Status check_vip_is_free(const std::string& vip);
 
 // Runs until SIGTERM or SIGINT, and then releases the VIP. It follows changes of config.yaml. While
-// this node's member is down, HAProxy keeps the last known backends. Main thread.
+// this node's member is down, HAProxy keeps the last known backends. A program keeps its file if it
+// rejects the new one. Main thread.
 // The server can write config.yaml, so a service manager pins vip_directory() with `files`.
 base::Status serve_vip(const std::string& directory, std::string files);
 

@@ -6,6 +6,7 @@
 #include "hosts/balancer/haproxy.h"
 #include "hosts/balancer/vip.h"
 #include "hosts/balancer/wake_clients.h"
+#include "hosts/balancer/syntax_check.h"
 
 namespace tools {
 namespace {
@@ -29,6 +30,7 @@ TEST(Haproxy, NamesWhatItIsGiven) {
     const std::string pair = haproxy_config(o);
     EXPECT_THAT(pair, HasSubstr(" /readyz?balancer&cluster=abc "));
     EXPECT_THAT(pair, HasSubstr(" sni str(abc.invalid) "));
+    EXPECT_THAT(pair, Not(HasSubstr("set-var-fmt"))) << "HAProxy 2.4 rejects it";
     EXPECT_THAT(pair, HasSubstr("peer l2 10.0.0.8:6445\n"));
     EXPECT_THAT(pair, HasSubstr(std::string("stats socket ") + kHaproxySocket));
 }
@@ -80,6 +82,19 @@ TEST(Haproxy, ReadsItsOwnOptionsBack) {
     defaults.with_keepalived = true;
     EXPECT_EQ(haproxy_config(read_haproxy_options(text, defaults).value()), text);
     EXPECT_FALSE(read_haproxy_options("frontend web\n    bind :80\n", defaults));
+}
+
+TEST(SyntaxCheck, ReturnsTheProgramsReasonOnOneLine) {
+    const SyntaxCheck check{
+        .command = {"/bin/sh", "-c", R"(! grep -H wrong "$2" >&2)", "sh"},
+        .oldest_release = "sh 7",
+    };
+    EXPECT_TRUE(check_syntax(check, "right\n", ""));
+    const base::Status rejected = check_syntax(check, "wrong 1\nright\nwrong 2\n", "");
+    ASSERT_FALSE(rejected);
+    EXPECT_EQ(rejected.error().message,
+              "/bin/sh -c rejects the new configuration, which needs sh 7 or later: "
+              "config:wrong 1; config:wrong 2");
 }
 
 TEST(Vip, IsOnLinkOnlyAsAnotherHostOfASubnet) {

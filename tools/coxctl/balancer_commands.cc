@@ -123,6 +123,9 @@ void add_sync_command(CLI::App& app) {
         ->check(CLI::ExistingFile);
     sync->add_option("--reload", options.reload, "Shell command that reloads HAProxy.")
         ->capture_default_str();
+    sync->add_flag("--force", options.force,
+                   "Do not check the new file with haproxy -c, for an HAProxy that needs further "
+                   "files or flags.");
     sync->add_flag("--dry-run", options.dry_run, "Print the change without making it.");
 }
 
