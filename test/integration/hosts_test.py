@@ -190,29 +190,37 @@ def an_authority_is_replaced_by_hand():
     contains(run("openssl", "x509", "-in", a.dir / "master.pem", "-noout", "-ext", "subjectAltName"), "DNS:api.example")
 
 
+OLD_HOSTS = "each other old host that is running"
+
+
 def page(host, name):
     """Of the runbook: its steps."""
     return json.loads(host.coxctl("runbook", name, "-o", "json"))["pages"][0]["steps"]
 
 
-def follow(steps, new_host=None, **values):
-    """As they stand: what their commands print must be what the page says. Answers the words to join that were printed."""
-    line = []
+def follow(steps, places=None, **values):
+    """As they stand: what their commands print must be what the page says. `places` has the hosts for each `where` that
+    is not a name. Returns the words to join that were printed. runbook_test.py also follows the final checks."""
+    line, places = [], {**{name: [host] for name, host in hosts.items()}, **(places or {})}
     for step in steps:
-        at = new_host if step["where"] == "a new host" else hosts[step["where"]]
         command = step["command"]
         for word, value in values.items():
             command = command.replace(word, str(value))
-        if command.startswith("coxctl haproxy-config"):
-            balance(at)
-        elif command.startswith("coxctl restore"):
-            contains(at.create(*command.split()[1:], timeout=90, errors=True), step["prints"])
-        elif command:
-            out = run("sh", "-c", command, env={"COXSWAIN_HOST_DIR": str(at.dir), "PATH": f"{pathlib.Path(COXCTL).parent}:{os.environ['PATH']}"}, timeout=90, errors=True)
-            contains(out, step["prints"])
-            line = words_to_join(out) or line
-        elif step["prints"]:
-            contains(at.create(*line, errors=True), step["prints"])
+        for at in places[step["where"]]:
+            if command.startswith("coxctl haproxy-config"):
+                balance(at)
+            elif command.startswith("coxctl restore"):
+                contains(command, f" --api-port {API_PORT}")
+                words = command.replace(f" --api-port {API_PORT}", "").split()[1:]
+                contains(at.create(*words, timeout=90, errors=True), step["prints"])
+            elif command == "coxctl doctor":
+                continue
+            elif command:
+                out = run("sh", "-c", command, env={"COXSWAIN_HOST_DIR": str(at.dir), "PATH": f"{pathlib.Path(COXCTL).parent}:{os.environ['PATH']}"}, timeout=90, errors=True)
+                contains(out, step["prints"])
+                line = words_to_join(out) or line
+            elif step["prints"]:
+                contains(at.create(*line, errors=True), step["prints"])
     return line
 
 
@@ -223,7 +231,7 @@ def a_dead_host_is_replaced_by_one_command():
     words = words_to_join(a.coxctl("token", "create", "--ttl", "8s"))
     code, out = d.coxctl(*words, "--name", "c", "--address", d.address, *PORTS, check=False)
     contains(out, "--replace c")
-    follow(page(a, "lost-c"), d)
+    follow(page(a, "lost-c"), {"a new host": [d]})
     equal(sorted(members(a)), ["a", "b", "d"])
     contains(d.kubectl("get", "configmaps"), "while-c-is-dead")
 
@@ -262,7 +270,7 @@ def the_last_master_goes_on_alone():
     a.kill(), b.kill()
     code, out = a.coxctl("leave", check=False)
     contains(out, "--force removes this node")
-    line = follow(page(d, "lost-majority"))
+    line = follow(page(d, "lost-majority"), {"the surviving node": [d], OLD_HOSTS: [a, b], "each of 2 other hosts": []})
     equal(len(members(d)), 1)
     contains(d.kubectl("get", "configmaps"), "before-the-loss")
     contains(d.coxctl("get", "in-the-log"), "only")
@@ -283,7 +291,7 @@ def a_snapshot_makes_a_cluster_on_an_empty_host():
     code, out = b.create("restore", snapshot, "--cluster-key", key[:-8] + "AAAAAAA=", check=False)
     contains(out, "the key is wrong")
     equal(set(b.dir.rglob("*")), before, "what a refusal leaves")
-    follow(steps, b, SNAPSHOT=snapshot, KEY=key)
+    follow(steps, {"a new host": [b], "the restored node": [b], OLD_HOSTS: [], "one other host": []}, SNAPSHOT=snapshot, KEY=key)
     contains(b.kubectl("get", "configmaps"), "after-the-loss")
 
 
@@ -308,9 +316,9 @@ def a_disk_is_full():
         written.append(f"small/{len(written)}")
         equal(len(written) < 1600, True, "288 MB take no more than that")
     look, *others = page(d, "full-disk")
-    follow([look])
+    follow([look], {"the affected node": [d]})
     old.unlink()
-    follow(others)
+    follow(others, {"the affected node": [d]})
     contains(b.kubectl("create", "configmap", "there-is-room"), "created")
     equal(set(written) - set(b.coxctl("get", "--prefix", "small/", "--keys-only").split()), set(), "what is missing")
 
@@ -324,7 +332,7 @@ def a_master_finds_damage():
     content[len(content.rstrip(b"\0")) // 2] ^= 0x5A
     log.write_bytes(content)
     d.coxctl("start")
-    follow(page(d, "damage"))
+    follow(page(d, "damage"), {"the affected node": [d]})
     hashes = [m["hash"] for m in json.loads(d.coxctl("hash", "-o", "json"))["members"]]
     equal((len(hashes), len(set(hashes))), (3, 1), hashes)
 
@@ -378,7 +386,7 @@ def a_standby_takes_the_place_of_a_cluster_that_is_gone():
     contains(e.coxctl("standby", "promote", check=False)[1], "has not received the cluster's data")
     shutil.rmtree(data)
     replicated.rename(data)
-    follow(page(e, "promote-e"))
+    follow(page(e, "promote-e")[:2])  # without a new standby
     contains(e.kubectl("get", "configmaps"), "for-the-standby")
     code, out = e.coxctl("standby", "status", check=False)
     contains(out, "this host is not a standby")

@@ -34,7 +34,7 @@ run_tutorial() {
 
 run_operations() {
     local file bad=0
-    for file in test/integration/{balancer,cluster_spec,host_sequences,restore_in_place}_test.py \
+    for file in test/integration/{balancer,cluster_spec,host_sequences,restore_in_place,runbook}_test.py \
         test/conformance/operations/{alerts,doctor_faults,large_and_bad_objects,renewal,under_systemd}.py; do
         test/integration/in_own_network python3 "$file" --long || bad=1
     done
