@@ -142,6 +142,8 @@ void respond_to_balancer(Worker& server, RequestContext& context) {
     response.body = net::share(trouble.empty() ? "ok" : trouble + "\n");
     // HAProxy closes no connections for the sake of such a server (hosts/balancer/haproxy.cc).
     if (server.store_probe().is_waiting()) response.headers.set("coxswain-datastore", "waiting");
+    // HAProxy sends no new connections to such a server, unless all others are like it.
+    if (server.caches().has_undecrypted()) response.headers.set("coxswain-degraded", "decryption");
     if (!context.exchange->started()) context.exchange->respond(std::move(response));
 }
 

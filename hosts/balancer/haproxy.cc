@@ -67,7 +67,8 @@ constexpr const char* kBackend = R"(backend {name}
 )";
 
 // A failure counts only if another server has responded in time during the last `window`, and has
-// been doing so for a while: servers that recover together do not all respond first.
+// been doing so for a while: servers that recover together do not all respond first. In the same
+// way, a server that cannot decrypt some objects is drained only while another one can.
 constexpr const char* kRelay = R"(frontend {name}_checks
     mode http
     bind {relay}
@@ -84,6 +85,10 @@ constexpr const char* kRelay = R"(frontend {name}_checks
     acl is_dead var(txn.server),strcmp(proc.dead) eq 0
     http-after-response set-var(proc.{name}_ok) date(0,ms) if {{ status 200 }} !waiting
     http-after-response set-var(proc.{name}_outage) date(0,ms) if failed !has_better
+    acl degraded res.hdr(coxswain-degraded) -m found
+    acl has_whole date(0,ms),sub(proc.{name}_whole) 0:{hold}
+    http-after-response set-var(proc.{name}_whole) date(0,ms) if {{ status 200 }} !degraded
+    http-after-response set-status 404 if {{ status 200 }} degraded has_whole
 )";
 
 // The second attempt uses a new connection, and so another API worker.

@@ -5,10 +5,12 @@ import contextlib
 import pathlib
 import re
 import shutil
+import subprocess
 from collections.abc import Iterator
 
 from harness import COXCTL, COXSWAIN, contains, equal, eventually, kubectl, main, namespaces, run
 from harness.ha_cluster import PROGRAMS, Master
+from harness.https_server import Json, serve
 from harness.namespaces import DISKS, FLOATING
 
 namespaces.isolate()
@@ -96,11 +98,43 @@ def the_client_table_has_both_ends_of_a_connection() -> None:
     eventually("the key", has_key, 60)
 
 
+def a_degraded_server_gets_connections_only_if_all_are_degraded() -> None:
+    """The generated file, in front of two servers that send only the API server's header."""
+    degraded: set[int] = set()
+
+    class Server(Json):
+        def do_GET(self) -> None:
+            self.say(self.connection.getsockname()[1])
+
+        def end_headers(self) -> None:
+            if self.connection.getsockname()[1] in degraded:
+                self.send_header("coxswain-degraded", "decryption")
+            super().end_headers()
+
+    first, second = ports = [serve(Server, "api")[0] for _ in range(2)]
+    text = a.coxctl("haproxy-config", "--user=", "--bind=127.0.0.1:7443")
+    text = re.sub(r"(    server m\d .*\n)+", "".join(f"    server s{p} 127.0.0.1:{p}\n" for p in ports), text)
+    (DISKS / "mock.cfg").write_text(text.replace("dst_port 6443", f"dst_port {first} {second}"))
+
+    def reached() -> set[int]:
+        return {int(run("curl", "-sSk", "https://127.0.0.1:7443")) for _ in range(8)}
+
+    with subprocess.Popen(["haproxy", "-db", "-f", DISKS / "mock.cfg"], stderr=subprocess.DEVNULL) as haproxy:
+        try:
+            for state, wanted in ({first}, {second}), ({first, second}, {first, second}), ({second}, {first}):
+                degraded.clear()
+                degraded.update(state)
+                eventually(f"only {wanted} are reached", lambda wanted=wanted: reached() == wanted)
+        finally:
+            haproxy.kill()
+
+
 main(
     [
         init_changes_nothing,
         join_and_config_apply_change_nothing,
         the_service_and_haproxy_sync_keep_a_working_file,
         the_client_table_has_both_ends_of_a_connection,
+        a_degraded_server_gets_connections_only_if_all_are_degraded,
     ]
 )

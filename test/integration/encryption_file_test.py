@@ -240,6 +240,8 @@ def a_server_that_starts_without_its_plugin_serves_the_other_resources():
     b.start()
     b.wait("/readyz?balancer")
     equal(b.statuses("/livez", "/api", "/apis", "/api/v1/nodes", "/api/v1/namespaces/kube-public/secrets"), [200] * 5)
+    equal(b.api.send("GET", "/readyz?balancer")[1]["coxswain-degraded"], "decryption")
+    equal(a.api.send("GET", "/readyz?balancer")[1]["coxswain-degraded"], None)
     equal(b.failed_checks("/healthz"), ["kms-providers"])
     equal(b.failed_checks("/readyz")[:2], ["kms-providers", "informer-sync"])
     expected = {"": 500, "?limit=500": 500, "?resourceVersion=0": 429, "?resourceVersion=0&limit=500": 500}
