@@ -1,4 +1,5 @@
 #include <fmt/format.h>
+#include <utility>
 
 #include "base/bytes.h"
 #include "base/log.h"
@@ -9,8 +10,8 @@ namespace {
 constexpr std::size_t kMaxHello = 1024;
 constexpr std::size_t kMaxAnswers = 1U << 20U;
 
-std::string pong(bool is_removed) {
-    return std::string(kProtocolVersion).append(is_removed ? kPongRemoved : "");
+std::string pong(bool is_removed, std::string_view directory = {}) {
+    return std::string(kProtocolVersion).append(is_removed ? kPongRemoved : directory);
 }
 }  // namespace
 
@@ -120,11 +121,8 @@ base::Status Inbound::on_hello(std::string_view body) {
     if (hello->pings) answer_ping();
     // What it is about to tell us may be that it leads; what we then send it must not get lost.
     const auto link = owner_->links.find(from_);
-    if (link != owner_->links.end()) {
-        // It must not downgrade the link to plaintext.
-        if (hello->url.starts_with("https://")) owner_->announced[from_] = hello->url;
-        link->second->hurry();
-    }
+    owner_->add_hint(from_, from_, hello->url);
+    if (link != owner_->links.end()) link->second->hurry();
     auto old = std::exchange((hello->express ? owner_->express_from : owner_->talking)[from_],
                              shared_from_this());
     if (old) {
@@ -243,7 +241,9 @@ void Inbound::answer_snapshot(const base::Status& status) {
 
 void Inbound::answer_ping() {
     if (!transport_ || out_.size() > kMaxAnswers) return;
-    append_frame(&out_, FrameKind::kPong, pong(owner_->is_removed(from_)));
+    std::string directory = owner_->directory();
+    if (directory == std::exchange(directory_, directory)) directory.clear();
+    append_frame(&out_, FrameKind::kPong, pong(owner_->is_removed(from_), directory));
     transport_->want_flush();
 }
 

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <utility>
+#include <sstream>
 
 #include "base/log.h"
 #include "raft/transport/tcp_impl.h"
@@ -197,6 +198,10 @@ void Link::on_pong(std::string_view version) {
     pings_ = true;
     unanswered_ = 0;
     works();
+    std::istringstream words(std::string(version.substr(std::min(version.find(' '), version.size()))));
+    std::uint64_t id = 0;
+    for (std::string url; words >> std::hex >> id >> url;)
+        owner_->add_hint(NodeId(id), peer_, url);
     if (version.ends_with(kPongRemoved) && owner_->options.on_removed)
         owner_->options.on_removed(peer_);
     if (is_express_ || !transport_) return;

@@ -47,6 +47,9 @@ struct TcpPeers::Impl : std::enable_shared_from_this<TcpPeers::Impl> {
     void report_unreachable(NodeId peer);
     bool is_removed(NodeId peer) const { return options.is_removed && options.is_removed(peer); }
     base::Result<net::Endpoint> endpoint(NodeId peer, std::size_t attempt, bool* secure) const;
+    void add_hint(NodeId peer, NodeId source, const std::string& url);
+    // For a kPong: where this member believes that its peers listen. Empty without `own_url`.
+    std::string directory() const;
     std::string hello(NodeId to, std::uint64_t stream, bool express = false) const;
     // Says why a connection from there was closed, but the same not all the time.
     void log_refusal(const std::string& remote, std::string_view why);
@@ -62,7 +65,8 @@ struct TcpPeers::Impl : std::enable_shared_from_this<TcpPeers::Impl> {
     std::shared_ptr<net::TlsContext> server_tls;
     std::shared_ptr<net::TlsContext> client_tls;
     std::map<NodeId, PeerAddress> addresses;
-    std::map<NodeId, std::string> announced;  // each linked peer's last Hello::url
+    // Where else a linked peer may listen, by that peer and by the member that has said so.
+    std::map<NodeId, std::map<NodeId, std::string>> hints;
     std::map<NodeId, std::shared_ptr<Link>> links;
     std::set<std::shared_ptr<Inbound>> inbound;
     // The connection on which each member talks to us.
@@ -178,6 +182,7 @@ class TcpPeers::Impl::Inbound final : public net::TransportOwner,
     bool greeted_ = false;
     bool is_closing_ = false;  // it has its response; further frames are ignored
     std::uint64_t stream_ = 0;
+    std::string directory_;  // as last sent
     FrameReader reader_;
     std::string out_;
     base::Counter* received_bytes_ = nullptr;  // once it is known who it is

@@ -124,10 +124,28 @@ base::Result<net::Endpoint> TcpPeers::Impl::endpoint(NodeId peer, std::size_t at
     if (it == addresses.end() || it->second.urls.empty())
         return base::not_found(fmt::format("no known address for member {:x}", peer));
     std::vector<std::string> urls = it->second.urls;
-    if (const auto own = announced.find(peer);
-        own != announced.end() && std::ranges::count(urls, own->second) == 0)
-        urls.push_back(own->second);
+    if (const auto known = hints.find(peer); known != hints.end())
+        for (const auto& [source, url] : known->second)
+            if (std::ranges::count(urls, url) == 0) urls.push_back(url);
     return net::Endpoint::parse(urls[attempt % urls.size()], secure);
+}
+
+void TcpPeers::Impl::add_hint(NodeId peer, NodeId source, const std::string& url) {
+    // It must not downgrade a link to plaintext.
+    if (links.contains(peer) && url.starts_with("https://")) hints[peer][source] = url;
+}
+
+std::string TcpPeers::Impl::directory() const {
+    std::string out;
+    if (options.own_url.empty()) return out;
+    for (const auto& [id, address] : addresses) {
+        const auto known = hints.find(id);
+        if (known != hints.end() && known->second.contains(id))
+            out += fmt::format(" {:x} {}", id, known->second.at(id));
+        else if (!address.urls.empty())
+            out += fmt::format(" {:x} {}", id, address.urls.front());
+    }
+    return out;
 }
 
 std::string TcpPeers::Impl::hello(NodeId to, std::uint64_t stream, bool express) const {
@@ -173,7 +191,7 @@ void TcpPeers::set_peers(std::vector<PeerAddress> peers) {
             continue;
         }
         it->second->close();
-        impl_->announced.erase(it->first);
+        impl_->hints.erase(it->first);
         it = impl_->links.erase(it);
     }
     const auto before = std::exchange(impl_->addresses, std::move(next));

@@ -47,7 +47,8 @@ struct TcpPeersOptions {
     std::string listen_host = "127.0.0.1";
     std::uint16_t listen_port = 0;             // 0: any free one
     // Optional, and only with https. Peers also try this URL while the registered ones fail, so
-    // that a member whose address has changed can hear the leader and register the new one.
+    // that a member whose address has changed can hear the leader and register the new one. Such
+    // members also pass each other's URLs on, in case the leader has moved too.
     std::string own_url;
     std::optional<net::ServerTls> server_tls;  // with client_auth kRequire
     std::optional<net::ClientTls> client_tls;

@@ -38,7 +38,8 @@ enum class FrameKind : std::uint8_t {
 };
 // The body of a kPong. A peer whose kPong is empty knows neither Hello::express nor calls.
 inline constexpr std::string_view kProtocolVersion = "2";
-// Follows it in a kPong to a member whose removal has committed. Earlier releases ignore it.
+// Follows it in a kPong to a member whose removal has committed. Other members may get " ID URL" for
+// each of the sender's peers, with the ID in hex. Earlier releases ignore both.
 inline constexpr std::string_view kPongRemoved = " removed";
 inline constexpr std::size_t kFrameHeader = 9;
 // Larger than any append (an entry is at most 8 MiB) and any snapshot chunk.

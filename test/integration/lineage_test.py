@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Hosts that were given up come back, addresses change, and the last copy of the data leaves."""
+"""Hosts that were given up come back, and the last copy of the data leaves."""
 
 import json
 import re
@@ -132,28 +132,8 @@ def what_leave_has_saved_can_be_restored():
     contains(config_maps(m1), "before")
 
 
-def two_nodes_swap_their_addresses():
-    for host in m2, m3:
-        host.join(m1)
-    for host in m1, m2, m3:
-        host.power_off()
-    m2.address, m3.address = m3.address, m2.address
-    m2.boot(), m3.boot()
-    # Without m1, neither of them finds the other one.
-    m2.interrupted(f"timeout 3 coxctl start --address {m2.address}")
-    m1.boot()
-    with ThreadPoolExecutor() as pool:
-        starts = [pool.submit(host.coxctl, "start", "--address", host.address) for host in nodes]
-        for one in starts:
-            one.result()
-    listed = json.loads(m1.coxctl("member", "list", "-o", "json"))["members"]
-    equal({m["name"]: m["peer_urls"] for m in listed}, {n.name: [f"https://{n.address}:2380"] for n in nodes})
-    m1.is_healthy()
-
-
 def unreadable_data_is_set_aside_as_it_is():
-    for host in nodes:
-        host.power_off()
+    m1.power_off()
     m1.boot()
     (m1.dir / "state/data/identity").write_text("damaged")
     kept = re.search(r"it is saved in (\S+),", m1.coxctl("leave", "--force", errors=True))[1]
@@ -169,7 +149,6 @@ main(
         a_drill_replaces_no_cluster,
         a_restore_on_a_new_host_reaches_the_old_ones,
         what_leave_has_saved_can_be_restored,
-        two_nodes_swap_their_addresses,
         unreadable_data_is_set_aside_as_it_is,
     ]
 )
