@@ -46,7 +46,14 @@ def server_pss_mb(host: Master) -> float:
 
 def populate(first: Master, pods: int) -> None:
     deployments = math.ceil(pods / REPLICAS)
-    command = [COXSWAIN, "hollow-nodes", "--kubeconfig", first.kubeconfig, "--count", math.ceil(pods / PODS_PER_NODE) + 1]
+    command = [
+        COXSWAIN,
+        "hollow-nodes",
+        "--kubeconfig",
+        first.kubeconfig,
+        "--count",
+        math.ceil(pods / PODS_PER_NODE) + 1,
+    ]
     namespaces.NamespaceHost("nodes", 31).start(*command, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
     api = Credentials(first.kubeconfig).client()
     workload = Workload(api, deployments * REPLICAS, deployments // 10, None)

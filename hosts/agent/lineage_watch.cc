@@ -108,7 +108,8 @@ base::Awaitable<void> LineageWatch::serve(std::shared_ptr<net::Exchange> exchang
 
 void LineageWatch::learn(const Lineage& other) {
     if (!latest_ || other.epochs.empty() || is_replaced_ || tasks_.stopping()) return;
-    auto successor = latest_->successor_in(other, cluster_, host_.files().cluster_key().value_or(""));
+    auto successor =
+        latest_->successor_in(other, cluster_, host_.files().cluster_key().value_or(""));
     if (!successor) return;
     is_replaced_ = true;
     latest_ = other;

@@ -9,6 +9,7 @@
 #include "base/file.h"
 #include "base/log.h"
 #include "base/random.h"
+#include "hosts/agent/lineage_watch.h"
 #include "hosts/agent/operations.h"
 #include "hosts/coordination/fence.h"
 #include "hosts/coordination/key_changes.h"
@@ -17,7 +18,6 @@
 #include "hosts/node/node_call.h"
 #include "hosts/objects/derived_objects.h"
 #include "hosts/settings/trial.h"
-#include "hosts/agent/lineage_watch.h"
 
 namespace tools {
 

@@ -11,6 +11,7 @@
 #include "base/file.h"
 #include "base/log.h"
 #include "hosts/agent/operations.h"
+#include "hosts/backup/snapshot_contents.h"
 #include "hosts/node/config_check.h"
 #include "hosts/node/host_api.h"
 #include "hosts/node/self_restart.h"
@@ -18,7 +19,6 @@
 #include "kvstore/admin/identity.h"
 #include "kvstore/admin/member_id.h"
 #include "kvstore/backup/restore.h"
-#include "hosts/backup/snapshot_contents.h"
 
 namespace tools {
 

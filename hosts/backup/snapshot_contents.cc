@@ -1,8 +1,8 @@
 #include "hosts/backup/snapshot_contents.h"
 
 #include "hosts/keys/join.h"
-#include "kvstore/backup/snapshot_file.h"
 #include "kvstore/backup/restore.h"
+#include "kvstore/backup/snapshot_file.h"
 
 namespace tools {
 

@@ -80,10 +80,9 @@ base::Result<std::string> upload_snapshot(const S3Bucket& bucket, const std::str
         TRY(packed, zlib_copy(path, scratch, "wbe1"));
     }
     TRY(const auto origin, kvstore::SnapshotOrigin::read(path));
-    const std::string name =
-        fmt::format("{}{}-r{}.db{}", origin.cluster == 0 ? "" : cluster_prefix(origin.cluster),
-                    std::filesystem::path(path).stem().string(), summary.revision,
-                    packed ? ".gz" : "");
+    const std::string name = fmt::format(
+        "{}{}-r{}.db{}", origin.cluster == 0 ? "" : cluster_prefix(origin.cluster),
+        std::filesystem::path(path).stem().string(), summary.revision, packed ? ".gz" : "");
     TRY(const auto file, base::Mapping::open(packed ? path_of(*packed) : path));
     TRY_VOID(bucket.upload(name, file.bytes()));
     TRY(const auto stored, bucket.list(name));

@@ -11,8 +11,8 @@
 #include "base/thread.h"
 #include "hosts/backup/snapshot_objects.h"
 #include "hosts/system/retry.h"
-#include "kvstore/backup/snapshot_series.h"
 #include "kvstore/backup/snapshot_origin.h"
+#include "kvstore/backup/snapshot_series.h"
 
 namespace tools {
 

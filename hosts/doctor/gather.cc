@@ -10,6 +10,7 @@
 #include "hosts/doctor/api_facts.h"
 #include "hosts/doctor/doctor.h"
 #include "hosts/node/host_store.h"
+#include "hosts/node/lineage.h"
 #include "hosts/node/live_cluster.h"
 #include "hosts/node/member_warning.h"
 #include "hosts/settings/convergence.h"
@@ -18,7 +19,6 @@
 #include "hosts/system/network_probes.h"
 #include "hosts/system/own_address.h"
 #include "kvstore/admin/key_calls.h"
-#include "hosts/node/lineage.h"
 
 namespace tools {
 

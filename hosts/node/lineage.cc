@@ -38,9 +38,10 @@ base::Result<Epoch> open_epoch(const Epoch& claimed, const std::string& cluster_
 }  // namespace
 
 std::string Epoch::text() const {
-    return fmt::format("{} on {} ({}) has replaced this node's cluster with the cluster {} at "
-                       "{:%Y-%m-%dT%H:%M:%SZ}",
-                       command, node, client_url, cluster, fmt::gmtime(std::time_t{time}));
+    return fmt::format(
+        "{} on {} ({}) has replaced this node's cluster with the cluster {} at "
+        "{:%Y-%m-%dT%H:%M:%SZ}",
+        command, node, client_url, cluster, fmt::gmtime(std::time_t{time}));
 }
 
 base::Result<Lineage> Lineage::decode(std::string_view text) {
@@ -94,10 +95,10 @@ std::optional<Epoch> replaced_by(const std::string& data_dir) {
 base::Status check_not_replaced(const std::string& data_dir) {
     const auto successor = replaced_by(data_dir);
     if (!successor) return {};
-    return base::Error(base::Code::kFailedPrecondition,
-                       fmt::format("{}, so this node no longer serves. {}", successor->text(),
-                                   kReplacedCure),
-                       std::make_shared<MemberRemoved>());
+    return base::Error(
+        base::Code::kFailedPrecondition,
+        fmt::format("{}, so this node no longer serves. {}", successor->text(), kReplacedCure),
+        std::make_shared<MemberRemoved>());
 }
 
 }  // namespace tools

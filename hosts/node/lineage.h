@@ -30,7 +30,7 @@ struct Epoch {
     std::string client_url;                   // of that node
     std::int64_t time = 0;                    // Unix time on that node
     std::vector<std::string> former_members;  // the client URLs of the cluster that it replaces
-    std::string seal;                         // all of the above, sealed with cluster.key, in base64
+    std::string seal;  // all of the above, sealed with cluster.key, in base64
 
     // A clause that says what has replaced a node's cluster.
     std::string text() const;

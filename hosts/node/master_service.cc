@@ -12,12 +12,12 @@
 #include "base/file.h"
 #include "base/program.h"
 #include "hosts/node/config_check.h"
+#include "hosts/node/lineage.h"
 #include "hosts/node/master_host.h"
 #include "hosts/node/systemd_unit.h"
 #include "hosts/settings/config_lines.h"
 #include "hosts/settings/settings.h"
 #include "hosts/system/http_call.h"
-#include "hosts/node/lineage.h"
 
 namespace tools {
 
@@ -261,7 +261,8 @@ base::Status MasterHost::wait_ready(base::Millis timeout) const {
                                : is_standby() ? client_url() + "/livez"
                                               : client_url() + "/readyz/linearizable_read";
     for (;;) {
-        const auto ready = http_call(health, serves_api() ? api_tls() : tls().client(), kCallTimeout);
+        const auto ready =
+            http_call(health, serves_api() ? api_tls() : tls().client(), kCallTimeout);
         TRY_VOID(check_not_replaced(data_dir()));
         if (ready && ready->status == 200) return {};
         if (!has_systemd() && daemon().pid() == 0)

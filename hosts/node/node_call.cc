@@ -88,9 +88,10 @@ base::Result<NodeReport> report_after_restart(const MasterHost& host, const Clus
     TRY(auto report, ask_node<NodeReport>(host, node, "report", nullptr, kTimeout));
     if (report.process == process) return base::unavailable(node.name + " has not restarted");
     if (node.is_learner) return report;
-    const auto ready = needs_api && node.serves_api() ? http_get(report.api + "/readyz", host.api_tls(), kTimeout)
-                                 : http_get(node.client_url + "/readyz/linearizable_read",
-                                            host.tls().client(), kTimeout);
+    const auto ready = needs_api && node.serves_api()
+                           ? http_get(report.api + "/readyz", host.api_tls(), kTimeout)
+                           : http_get(node.client_url + "/readyz/linearizable_read",
+                                      host.tls().client(), kTimeout);
     if (!ready) return ready.error().with_context(node.name + " is not ready");
     return report;
 }

@@ -79,7 +79,8 @@ bool has_last_copy(const MasterHost& host) {
         if (url != host.client_url())
             copies.push_back(std::async(std::launch::async, [&, url] {
                 const auto store = host_target(host, {url});
-                const auto found = store ? store->within(base::Millis(3000)).call(request) : store.error();
+                const auto found =
+                    store ? store->within(base::Millis(3000)).call(request) : store.error();
                 return found && found->count() > 0 &&
                        (!own || found->header().cluster_id() == own->cluster);
             }));
@@ -169,9 +170,10 @@ base::Status leave_host(const MasterHost& host, const LeaveOptions& options) {
     const bool saves = !has_other_copy && has_last_copy(host);
     if (options.dry_run) {
         if (saves) fmt::print("save a snapshot and its key in {}\n", host.state());
-        fmt::print("stop it, and delete {} and the files that coxctl created in {}, including "
-                   "cluster.key\n",
-                   host.data_dir(), host.files().directory());
+        fmt::print(
+            "stop it, and delete {} and the files that coxctl created in {}, including "
+            "cluster.key\n",
+            host.data_dir(), host.files().directory());
         return {};
     }
     list_remains(host);

@@ -16,17 +16,17 @@
 #include "hosts/doctor/doctor.h"
 #include "hosts/engine/joint_change.h"
 #include "hosts/node/host_store.h"
+#include "hosts/node/lineage.h"
 #include "hosts/node/live_cluster.h"
 #include "hosts/system/progress.h"
 #include "hosts/system/remove_tree.h"
 #include "kvstore/admin/identity.h"
+#include "kvstore/admin/member_id.h"
 #include "kvstore/admin/snapshots.h"
 #include "kvstore/backup/salvage.h"
 #include "kvstore/backup/snapshot_file.h"
-#include "kvstore/proto/rpc.pb.h"
-#include "hosts/node/lineage.h"
 #include "kvstore/backup/snapshot_origin.h"
-#include "kvstore/admin/member_id.h"
+#include "kvstore/proto/rpc.pb.h"
 
 namespace tools {
 
@@ -81,8 +81,8 @@ base::Result<Succession> seal_epoch(const MasterHost& host, const std::string& s
 
 // This host's data from a snapshot, as those of a cluster of its own: members of the one that was
 // are refused by it, and refuse it.
-base::Status make_data(const MasterHost& host, const std::string& file,
-                       const std::string& data_dir, const Succession& succession) {
+base::Status make_data(const MasterHost& host, const std::string& file, const std::string& data_dir,
+                       const Succession& succession) {
     RestoreRequest request;
     request.cluster_id = succession.cluster;
     if (!succession.lineage.empty())
@@ -245,8 +245,9 @@ base::Status recover(const RecoveryOptions& flags) {
     if (!flags.force) {
         if (const auto successor = replaced_by(host.data_dir()))
             return base::Error(base::Code::kFailedPrecondition,
-                               successor->text() + ". Recover from a node of that cluster, or add "
-                                                   "--force to replace it with this node's data");
+                               successor->text() +
+                                   ". Recover from a node of that cluster, or add "
+                                   "--force to replace it with this node's data");
         TRY_VOID(check_quorum_is_lost(host, remembered));
         const Facts facts = gather_facts(host, {kQuorumTimeout, true});
         if (const std::string hazard = recovery_hazard(facts, host.name()); !hazard.empty())

@@ -1,7 +1,8 @@
 #pragma once
 // Disaster recovery: each function makes this host the first control-plane node of a new cluster,
 // starts it, and prints the join command for the others. The new cluster has a new ID and a higher
-// revision, and replaces the old one (hosts/node/lineage.h). If the data cannot be created, the host is left as it was. Blocking; main thread.
+// revision, and replaces the old one (hosts/node/lineage.h). If the data cannot be created, the
+// host is left as it was. Blocking; main thread.
 
 #include <string>
 

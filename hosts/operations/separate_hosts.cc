@@ -14,13 +14,13 @@
 #include "base/seal.h"
 #include "hosts/keys/api_names.h"
 #include "hosts/keys/kubeconfig.h"
+#include "hosts/keys/quorum_time.h"
 #include "hosts/node/host_store.h"
 #include "hosts/settings/settings.h"
 #include "hosts/system/own_address.h"
 #include "hosts/system/retry.h"
 #include "hosts/system/shell.h"
 #include "kvstore/proto/rpc.pb.h"
-#include "hosts/keys/quorum_time.h"
 
 namespace tools {
 namespace {

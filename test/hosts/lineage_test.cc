@@ -9,8 +9,8 @@ const std::string kLineageTestKey(32, 'k');
 
 Lineage extended(Lineage lineage, const char* cluster, std::int64_t time, bool is_drill = false,
                  const std::string& key = kLineageTestKey) {
-    EXPECT_TRUE(
-        lineage.extend({.cluster = cluster, .time = time, .former_members = {"url"}}, key, is_drill));
+    EXPECT_TRUE(lineage.extend({.cluster = cluster, .time = time, .former_members = {"url"}}, key,
+                               is_drill));
     return Lineage::decode(json_of(lineage)).value();
 }
 

@@ -25,7 +25,9 @@ def together(hosts, line):
 def write(host, name):
     apply = "apply", "-f-", "--validate=false"
     thing = json.dumps({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": name}})
-    eventually(f"{name} is written", lambda: host.kubectl("-s", f"https://{host.address}:6443", *apply, stdin=thing), 60)
+    eventually(
+        f"{name} is written", lambda: host.kubectl("-s", f"https://{host.address}:6443", *apply, stdin=thing), 60
+    )
 
 
 def config_maps(host):

@@ -34,7 +34,8 @@ void read_members(const MasterHost& host, RunbookFacts* facts) {
         for (const ClusterNode& node : list->nodes)
             if (node.name != fmt::format("{:x}", node.id) && !node.peer_url.empty())
                 (node.is_learner ? facts->standbys : facts->voters)
-                    .push_back({.name = node.name, .url = node.peer_url, .is_arbiter = node.is_arbiter});
+                    .push_back(
+                        {.name = node.name, .url = node.peer_url, .is_arbiter = node.is_arbiter});
     }
     if (facts->voters.empty()) {
         say("warning: no member responds, so the runbook lacks the names of the other nodes, and "
