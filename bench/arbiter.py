@@ -4,6 +4,8 @@
 import argparse
 import itertools
 import math
+import multiprocessing
+import os
 import pathlib
 import re
 import shutil
@@ -23,7 +25,7 @@ from harness.slowness import SlowDisk, slow_disks, slow_links
 
 FSYNC_S, ROUND_TRIP_S = 0.1, 0.05
 CONFIG_MAPS = "/api/v1/namespaces/default/configmaps"
-OUTAGE_S = 12
+OUTAGE_S, REST_S = 12, 30
 numbers = itertools.count()
 
 
@@ -38,24 +40,23 @@ def install(name: str, number: int, disk: SlowDisk | None = None) -> Master:
     return host
 
 
-def server_pss_mb(host: Master) -> float:
+def server_pss(host: Master) -> str:
     pid = host.run("pgrep", "-x", "coxswain").strip()
     rollup = pathlib.Path(f"/proc/{host.init_pid}/root/proc/{pid}/smaps_rollup").read_text()
-    return int(re.findall(r"^Pss: +(\d+) kB", rollup, re.M)[0]) * 1024e-6
+    total, anonymous = (int(kib) * 1024e-6 for kib in re.findall(r"^Pss(?:_Anon)?: +(\d+) kB", rollup, re.M))
+    return f"{total:.0f} MB, of which {anonymous:.0f} MB is anonymous"
 
 
 def populate(first: Master, pods: int) -> None:
     deployments = math.ceil(pods / REPLICAS)
-    command = [
-        COXSWAIN,
-        "hollow-nodes",
-        "--kubeconfig",
-        first.kubeconfig,
-        "--count",
-        math.ceil(pods / PODS_PER_NODE) + 1,
-    ]
-    namespaces.NamespaceHost("nodes", 31).start(*command, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
-    api = Credentials(first.kubeconfig).client()
+    user = Credentials(first.kubeconfig)
+    command = [COXSWAIN, "hollow-nodes", "--server", user.server, "--count", math.ceil(pods / PODS_PER_NODE) + 1]
+    for flag, text in {"ca-file": user.authority, "cert-file": user.certificate, "key-file": user.key}.items():
+        (namespaces.DISKS / flag).write_text(text)
+        command += [f"--{flag}", namespaces.DISKS / flag]
+    namespaces.NamespaceHost("nodes", 31).start(*command, stderr=subprocess.DEVNULL)
+    api = user.client()
+    eventually("the nodes register", lambda: api.read("/api/v1/nodes")["items"])
     workload = Workload(api, deployments * REPLICAS, deployments // 10, None)
     workload.create_namespaces()
     for number in range(deployments):
@@ -65,16 +66,22 @@ def populate(first: Master, pods: int) -> None:
 
 def try_write(api: Api) -> str | None:
     """Returns the name of the ConfigMap if its creation was acknowledged."""
-    name = f"w-{next(numbers)}"
+    name = f"w-{os.getpid()}-{next(numbers)}"
     try:
         return name if api.request("POST", CONFIG_MAPS, {"metadata": {"name": name}})[0] == 201 else None
     except FAILED:
         return None
 
 
-def median_write_ms(api: Api) -> float:
-    times = []
-    for _ in range(500):
+def median_write_ms(kubeconfig: pathlib.Path) -> float:
+    """In a process of its own, because this one's threads carry the slow link's packets."""
+    with multiprocessing.get_context("spawn").Pool(1) as pool:
+        return pool.apply(time_writes, (kubeconfig,))
+
+
+def time_writes(kubeconfig: pathlib.Path) -> float:
+    api, times = Credentials(kubeconfig).client(), []
+    for _ in range(2000):
         began = time.monotonic()
         if try_write(api) is None:
             raise Failure("a write has failed although all members are up")
@@ -109,7 +116,8 @@ def lose(host: Master, user: Credentials) -> tuple[float, int]:
     host.run("ip", "address", "del", f"{namespaces.FLOATING}/32", "dev", "eth0", check=False)
     host.run("nft", "delete table netdev off")
     host.start_again()
-    host.is_healthy()
+    # The hollow nodes' kubelets are not reachable.
+    eventually("it is back", lambda: {one["check"] for one in host.findings()} <= {"nodes"}, 60)
     return pause, len(names - stored)
 
 
@@ -129,21 +137,23 @@ def main() -> None:
     arbiter.join(servers[0], "--arbiter")
     user = Credentials(servers[0].kubeconfig)
     populate(servers[0], options.pods)
-    print(f"The arbiter's PSS with {options.pods} pods: {server_pss_mb(arbiter):.0f} MB")
-    print(f"Median write, with a fast arbiter: {median_write_ms(user.client()):.1f} ms", flush=True)
+    print(f"The arbiter's PSS once {options.pods} pods are ready: {server_pss(arbiter)}")
+    time.sleep(REST_S)
+    print(f"The arbiter's PSS {REST_S} s later: {server_pss(arbiter)}")
+    print(f"Median write, with a fast arbiter: {median_write_ms(servers[0].kubeconfig):.1f} ms", flush=True)
 
     def with_role(is_leader: bool) -> Master:
         return eventually("a server leads", lambda: [h for h in servers if h.store()["leader"] == is_leader][0])
 
     with slow_disks([disk], FSYNC_S), slow_links([(host, arbiter) for host in servers], ROUND_TRIP_S):
-        print(f"Median write, with a slow arbiter: {median_write_ms(user.client()):.1f} ms", flush=True)
+        print(f"Median write, with a slow arbiter: {median_write_ms(servers[0].kubeconfig):.1f} ms", flush=True)
         for role, is_leader in ("the leader", True), ("the other server", False), ("the arbiter", None):
             runs = [lose(arbiter if is_leader is None else with_role(is_leader), user) for _ in range(options.runs)]
             pauses = ", ".join(f"{pause:.2f}" for pause, _ in runs)
             print(f"Loss of {role}: pauses of {pauses} s, {sum(lost for _, lost in runs)} writes lost", flush=True)
             if any(lost for _, lost in runs):
                 sys.exit("Acknowledged writes were lost.")
-    print(f"The arbiter's PSS at the end: {server_pss_mb(arbiter):.0f} MB")
+    print(f"The arbiter's PSS at the end: {server_pss(arbiter)}")
 
 
 if __name__ == "__main__":

@@ -83,6 +83,8 @@ constexpr base::Millis kDrain{2000};
 // What a request's message may have beside the request, as for etcd: a little more is told so in
 // its words, and what is larger by gRPC.
 constexpr std::size_t kMessageOverhead = 512 << 10;
+// An arbiter serves no reads, and writes do not wait for it while the servers are up.
+constexpr std::size_t kArbiterBufferBytes = 4 << 20;
 constexpr base::Millis kSnapshotCheck{1000};
 // A new cluster has stored its keyring by then.
 constexpr std::chrono::seconds kFirstSnapshotDelay{30};
@@ -197,6 +199,10 @@ struct RunningStoreRole final : StoreRole {
         TRY(ParsedSettings settings, ParsedSettings::from(config));
         kvstore::Machine::Options machine_options;
         machine_options.directory = config.store.data_dir + "/db";
+        if (config.arbiter) {
+            machine_options.database.write_buffer_bytes = kArbiterBufferBytes;
+            machine_options.database.block_cache_bytes = kArbiterBufferBytes;
+        }
         machine_options.now_ms = [] {
             return std::chrono::duration_cast<base::Millis>(
                        std::chrono::steady_clock::now().time_since_epoch())
