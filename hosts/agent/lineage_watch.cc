@@ -15,15 +15,16 @@ namespace {
 // How long a silent peer delays the API server's start, and the exit of a replaced member.
 constexpr base::Millis kPeerPatience{1000};
 constexpr base::Millis kExchangeTimeout{5000};
-// A lost host may return at any time. Another program may have got its address for good.
-constexpr base::Millis kPauseAfterSilence{2000}, kPauseAfterStranger{30'000};
+// A lost host may return at any time. An address that responds may be in use for good.
+constexpr base::Millis kPauseAfterSilence{2000}, kPauseAfterResponse{30'000};
 constexpr std::size_t kMaxLineageBytes = std::size_t{1} << 20;
 
 }  // namespace
 
 LineageWatch::LineageWatch(base::Loop& loop, MasterHost host,
-                           std::shared_ptr<kvstore::Client> store)
-    : loop_(loop), host_(std::move(host)), store_(std::move(store)), patience_(loop), tasks_(loop) {
+                           std::shared_ptr<kvstore::Client> store, Members members)
+    : loop_(loop), host_(std::move(host)), store_(std::move(store)), members_(std::move(members)),
+      patience_(loop), tasks_(loop) {
     patience_.after(kPeerPatience, [this] { has_asked_ = true; });
     tasks_.spawn("lineage", begin());
 }
@@ -52,24 +53,34 @@ base::Awaitable<void> LineageWatch::begin() {
             co_return;
         }
     }
-    unasked_ = remembered_members(host_);
+    std::set<std::string> former;
     for (const Epoch& epoch : latest_->epochs)
-        unasked_.insert(epoch.former_members.begin(), epoch.former_members.end());
-    unasked_.erase(host_.client_url());
+        former.insert(epoch.former_members.begin(), epoch.former_members.end());
+    former.erase(host_.client_url());
+    unasked_ = peers();
+    unasked_.insert(former.begin(), former.end());
     if (unasked_.empty()) has_asked_ = true;
     for (const std::string& url : std::set(unasked_))
-        if (!tasks_.stopping()) tasks_.spawn("lineage of " + url, contact(url));
+        if (!tasks_.stopping()) tasks_.spawn("lineage", contact(url, former.contains(url)));
 }
 
-base::Awaitable<void> LineageWatch::contact(std::string url) {
+std::set<std::string> LineageWatch::peers() const {
+    std::set<std::string> out = remembered_members(host_);
+    for (std::string& url : members_())
+        out.insert(std::move(url));
+    out.erase(host_.client_url());
+    return out;
+}
+
+base::Awaitable<void> LineageWatch::contact(std::string url, bool is_former_member) {
     while (!tasks_.stopping()) {
         const base::Status done = co_await exchange_with(url, kExchangeTimeout);
         unasked_.erase(url);
         if (unasked_.empty()) has_asked_ = true;
-        if (done || tasks_.stopping()) co_return;
-        const bool is_stranger = done.error().code == base::Code::kUnimplemented ||
-                                 net::call_failure(done.error()).rejected_certificate;
-        (void)co_await base::sleep_for(is_stranger ? kPauseAfterStranger : kPauseAfterSilence);
+        if ((done && !is_former_member) || tasks_.stopping()) co_return;
+        const bool has_responded = done || done.error().code == base::Code::kUnimplemented ||
+                                   net::call_failure(done.error()).rejected_certificate;
+        (void)co_await base::sleep_for(has_responded ? kPauseAfterResponse : kPauseAfterSilence);
     }
 }
 
@@ -122,8 +133,8 @@ base::Awaitable<void> LineageWatch::step_down(Epoch successor) {
         LOG_ERROR("store", "cannot record that: {}", marked.error().message);
     // The successor does not know the members that have joined since its data was saved.
     std::vector<base::Task<void>> calls;
-    for (const std::string& url : remembered_members(host_))
-        if (url != host_.client_url()) calls.push_back(exchange_with(url, kPeerPatience));
+    for (const std::string& url : peers())
+        calls.push_back(exchange_with(url, kPeerPatience));
     (void)co_await api::run_all(std::move(calls));
     // An orderly shutdown would acknowledge writes for a few more seconds.
     std::_Exit(1);

@@ -1,13 +1,14 @@
 #pragma once
-// LineageWatch: exchanges this member's lineage (hosts/node/lineage.h) with its peers and with the
-// members of the clusters that its own has replaced, until each of them has responded once. A
-// member that learns of a later epoch marks its data directory, tells its peers, and ends the
-// process.
+// LineageWatch: exchanges this member's lineage (hosts/node/lineage.h) once with each peer, and
+// periodically with the members of the clusters that its own has replaced, whose disks may return to
+// an earlier state. A member that learns of a later epoch marks its data directory, tells its peers,
+// and ends the process.
 //
 // Neither side trusts the other's certificate, because the two clusters may have different CAs by
 // now. The seal of an epoch is the proof. Used and destroyed on one loop.
 
 #include <atomic>
+#include <functional>
 #include <memory>
 #include <optional>
 #include <set>
@@ -25,8 +26,11 @@ inline constexpr std::string_view kLineagePath = "/coxswain/v1/node/lineage";
 
 class LineageWatch {
   public:
-    // `store` is the member's own, and belongs to `loop`.
-    LineageWatch(base::Loop& loop, MasterHost host, std::shared_ptr<kvstore::Client> store);
+    // The client URLs of all members, standbys included, as this member knows them.
+    using Members = std::function<std::vector<std::string>()>;
+    // `store` is the member's own. It and `members` are used on `loop`.
+    LineageWatch(base::Loop& loop, MasterHost host, std::shared_ptr<kvstore::Client> store,
+                 Members members);
 
     // Await it before the destruction, after `store` has given up.
     base::Awaitable<void> stop();
@@ -38,7 +42,8 @@ class LineageWatch {
 
   private:
     base::Awaitable<void> begin();
-    base::Awaitable<void> contact(std::string url);
+    base::Awaitable<void> contact(std::string url, bool is_former_member);
+    std::set<std::string> peers() const;
     // One exchange. Unimplemented if something else than a member of this release has responded.
     base::Task<void> exchange_with(std::string url, base::Millis timeout);
     void learn(const Lineage& other);
@@ -47,6 +52,7 @@ class LineageWatch {
     base::Loop& loop_;
     const MasterHost host_;
     std::shared_ptr<kvstore::Client> store_;
+    Members members_;
     std::optional<Lineage> latest_;  // its own, or its successor's; nullopt while it has no data
     std::uint64_t cluster_ = 0;
     std::set<std::string> unasked_;

@@ -76,7 +76,7 @@ class Agent final : public NodeAgent {
   public:
     Agent(base::Loop& loop, RunningNode node)
         : node_(std::move(node)),
-          lineage_(loop, node_.host, node_.options.store),
+          lineage_(loop, node_.host, node_.options.store, node_.options.members),
           trial_timer_(loop),
           tasks_(loop) {
         if (const auto patience = ConfigTrial(node_.options.directory).patience())

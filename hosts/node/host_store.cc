@@ -81,11 +81,14 @@ base::Status remove_member(const Target& store, std::uint64_t id) {
                    : "the other members would have no quorum, see coxctl doctor");
 }
 
-base::Status confirm_client_url(const MasterHost& host) {
+base::Status confirm_address(const MasterHost& host) {
     TRY(const Target store, host_target(host));
     TRY(const auto list, current_members(store));
-    if (list.find(&ClusterNode::client_url, host.client_url()) != nullptr) return {};
-    return base::not_found("no member advertises the client URL " + host.client_url());
+    const ClusterNode* own = list.find(&ClusterNode::name, host.name());
+    if (own != nullptr && own->client_url == host.client_url() && own->peer_url == host.peer_url())
+        return {};
+    return base::not_found(
+        fmt::format("the cluster does not list {} at {}", host.name(), host.address()));
 }
 
 base::Result<std::string> make_join_line(const MasterHost& host, int uses,

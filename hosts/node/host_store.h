@@ -48,8 +48,8 @@ auto call_despite(const base::Error& transient, base::Millis patience, const Tar
 }
 
 base::Status remove_member(const Target& store, std::uint64_t id);
-// Whether the cluster tells its clients where this host's master listens to them; NotFound.
-base::Status confirm_client_url(const MasterHost& host);
+// NotFound until the cluster lists this host's member at its current URLs.
+base::Status confirm_address(const MasterHost& host);
 
 // A token for `uses` hosts, good for `life`; the answer is what to run on them. `command`: join or
 // standby.

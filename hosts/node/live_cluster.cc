@@ -8,12 +8,25 @@
 
 namespace tools {
 
+namespace {
+
+std::optional<std::string> first_success(std::map<std::string, std::future<bool>>* probes) {
+    for (auto& [url, probe] : *probes)
+        if (probe.get()) return url;
+    return std::nullopt;
+}
+
+}  // namespace
+
 bool is_api_ready(const net::Endpoint& endpoint, base::Millis timeout) {
     const std::string url = "https://" + endpoint.to_string() + "/readyz";
     const net::ClientTls tls{.skip_verify = true};
-    auto response = http_call(url, tls, timeout / 2);
-    // This one is open to all, and passes without a KMS plugin, but may be out of date.
-    if (response && response->status != 200)
+    // A server that cannot decrypt some objects still serves the others.
+    auto response = http_call(
+        url + "?exclude=kms-providers&exclude=informer-sync&exclude=poststarthook/bootstrap", tls,
+        timeout / 2);
+    // This one is open to all, but may be out of date.
+    if (response && response->status / 100 == 4)
         response = http_call(url + "?balancer", tls, timeout / 2);
     return response && response->status == 200;
 }
@@ -25,18 +38,26 @@ std::set<std::string> remembered_members(const MasterHost& host) {
     return out;
 }
 
+std::optional<std::string> find_quorum(const MasterHost& host,
+                                       const std::set<std::string>& client_urls,
+                                       base::Millis timeout, std::uint64_t cluster) {
+    std::map<std::string, std::future<bool>> probes;
+    for (const std::string& url : client_urls)
+        probes[url] = std::async(std::launch::async, [&] {
+            const auto store = host_target(host, {url});
+            const auto list = store ? current_members(store->within(timeout)) : store.error();
+            return list && (cluster == 0 || list->cluster_id == cluster);
+        });
+    return first_success(&probes);
+}
+
 std::optional<std::string> find_live_cluster(const MasterHost& host,
                                              const std::set<std::string>& client_urls,
                                              base::Millis timeout) {
     std::map<std::string, std::future<bool>> probes;
     std::set<std::string> api_hosts{host.config().value_or(Config()).store.vip};
-    for (const std::string& url : client_urls) {
-        probes[url] = std::async(std::launch::async, [&] {
-            const auto store = host_target(host, {url});
-            return store && current_members(store->within(timeout));
-        });
+    for (const std::string& url : client_urls)
         api_hosts.insert(net::Endpoint::parse(url).value_or(net::Endpoint()).host);
-    }
     const net::Endpoint own = net::Endpoint::parse(host.api_url()).value_or(net::Endpoint());
     for (const std::string& name : api_hosts) {
         if (name.empty() || name == own.host) continue;
@@ -44,9 +65,8 @@ std::optional<std::string> find_live_cluster(const MasterHost& host,
         probes["https://" + api.to_string()] =
             std::async(std::launch::async, is_api_ready, api, timeout);
     }
-    for (auto& [url, probe] : probes)
-        if (probe.get()) return url;
-    return std::nullopt;
+    const auto member = find_quorum(host, client_urls, timeout);
+    return member ? member : first_success(&probes);
 }
 
 }  // namespace tools

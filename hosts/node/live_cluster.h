@@ -17,6 +17,12 @@ bool is_api_ready(const net::Endpoint& endpoint, base::Millis timeout);
 // The client URLs of the members that this host's directory names, including its own.
 std::set<std::string> remembered_members(const MasterHost& host);
 
+// Returns the one of `client_urls` whose member has a quorum, shares a CA with this host, and
+// belongs to `cluster` unless that is 0. All are probed concurrently, for `timeout` at most.
+std::optional<std::string> find_quorum(const MasterHost& host,
+                                       const std::set<std::string>& client_urls,
+                                       base::Millis timeout, std::uint64_t cluster = 0);
+
 // Returns an address that serves with a quorum: a member at one of `client_urls`, its API server,
 // or the VIP. All are probed concurrently, for `timeout` at most.
 std::optional<std::string> find_live_cluster(const MasterHost& host,

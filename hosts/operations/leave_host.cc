@@ -3,7 +3,6 @@
 #include <fmt/format.h>
 
 #include <filesystem>
-#include <future>
 
 #include "base/file.h"
 #include "hosts/doctor/doctor.h"
@@ -66,25 +65,18 @@ bool is_only_voter(const MasterHost& host) {
     return peers && peers->client_urls.empty() && !replaced_by(host.data_dir());
 }
 
-// Whether this host has data, and no other member of the same cluster shows that it has them too.
+// Whether this host has data, and the other members show no quorum, which would have all of it.
+// Several nodes may leave at once, so this one's member must have stopped.
 bool has_last_copy(const MasterHost& host) {
     if (std::error_code ec; !fs::exists(host.data_dir() + "/db", ec) && !ec) return false;
     const auto own = decode_identity(base::read_file(host.data_dir() + "/identity").value_or(""));
-    etcdserverpb::RangeRequest request;
-    request.set_key(std::string(hosts::kKeyringKey));
-    request.set_serializable(true);
-    request.set_count_only(true);
-    std::vector<std::future<bool>> copies;
-    for (const std::string& url : remembered_members(host))
-        if (url != host.client_url())
-            copies.push_back(std::async(std::launch::async, [&, url] {
-                const auto store = host_target(host, {url});
-                const auto found =
-                    store ? store->within(base::Millis(3000)).call(request) : store.error();
-                return found && found->count() > 0 &&
-                       (!own || found->header().cluster_id() == own->cluster);
-            }));
-    return std::ranges::none_of(copies, [](auto& copy) { return copy.get(); });
+    const std::vector<std::string> others = host.known_voters();
+    if (others.empty() || replaced_by(host.data_dir())) return true;
+    // An election may be in progress.
+    return !retry_for(base::Millis(2000), [&] {
+        return find_quorum(host, {others.begin(), others.end()}, base::Millis(3000),
+                           own.value_or(Identity()).cluster);
+    });
 }
 
 // A rename needs neither free space nor readable data.
@@ -103,7 +95,6 @@ base::Result<std::string> set_data_aside(const MasterHost& host, const base::Err
 }
 
 base::Status save_last_copy(const MasterHost& host) {
-    TRY_VOID(host.stop());
     const auto saved = salvage_data(host, "before-leave");
     TRY(const std::string data, saved ? saved->file : set_data_aside(host, saved.error()));
     const std::string key = fs::path(data).replace_extension(".key");
@@ -167,9 +158,10 @@ base::Status leave_host(const MasterHost& host, const LeaveOptions& options) {
     } else {
         TRY(has_other_copy, leave_cluster(host, options));
     }
-    const bool saves = !has_other_copy && has_last_copy(host);
     if (options.dry_run) {
-        if (saves) fmt::print("save a snapshot and its key in {}\n", host.state());
+        if (!has_other_copy)
+            fmt::print("save a snapshot and its key in {}, unless other members have a quorum\n",
+                       host.state());
         fmt::print(
             "stop it, and delete {} and the files that coxctl created in {}, including "
             "cluster.key\n",
@@ -177,7 +169,9 @@ base::Status leave_host(const MasterHost& host, const LeaveOptions& options) {
         return {};
     }
     list_remains(host);
-    if (saves) TRY_VOID(save_last_copy(host));
+    TRY_VOID(host.set_vip_service(false));
+    TRY_VOID(host.stop());
+    if (!has_other_copy && has_last_copy(host)) TRY_VOID(save_last_copy(host));
     TRY_VOID(host.remove());
     say("{} is no longer a control-plane node", host.name());
     return {};

@@ -16,7 +16,7 @@ struct LeaveOptions {
 };
 
 // Removes this host's member from its cluster, and deletes its data, configuration and keys. Unless
-// another member is known to have the data, it first saves a snapshot and cluster.key in the state
+// the other members have a quorum without it, it first saves a snapshot and cluster.key in the state
 // directory, and fails if it can keep neither that snapshot nor the data directory.
 base::Status leave_host(const MasterHost& host, const LeaveOptions& options);
 

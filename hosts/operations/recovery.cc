@@ -185,9 +185,9 @@ base::Status restore_successor(const MasterHost& host, const RecoveryOptions& fl
     TRY(const auto origin, kvstore::SnapshotOrigin::read(flags.file));
     std::set<std::string> old_members(origin.client_urls.begin(), origin.client_urls.end());
     old_members.erase(host.client_url());
-    const auto live = flags.is_drill || old_members.empty()
+    const auto live = flags.is_drill
                           ? std::nullopt
-                          : find_live_cluster(host, old_members, kQuorumTimeout);
+                          : find_quorum(host, old_members, kQuorumTimeout);
     const bool is_drill = flags.is_drill || live;
     TRY(const Succession succession,
         seal_epoch(host, flags.file,
@@ -317,6 +317,10 @@ base::Status restore(const RecoveryOptions& flags) {
     if (flags.dry_run) {
         fmt::print("write {}\nrestore the data into {}\n{}\n", host.config_file(), host.data_dir(),
                    host.describe_start());
+        TRY(const auto origin, kvstore::SnapshotOrigin::read(flags.file));
+        if (!flags.is_drill && !origin.client_urls.empty())
+            fmt::print("stop the old members at {} when they are reached, unless they serve now\n",
+                       fmt::join(origin.client_urls, ", "));
         return {};
     }
     auto written = host.write(*keyring, key, "");

@@ -56,19 +56,19 @@ std::string port_flag(const RunbookFacts& facts) {
 
 // `origin` is the command that has printed the join command.
 RunbookStep join_step(const RunbookFacts& facts, const std::string& where, const char* origin,
-                      bool serves_vip) {
-    std::string text = serves_vip && !facts.vip.empty() ? "Install haproxy and keepalived. " : "";
+                      bool is_arbiter) {
+    std::string text = !is_arbiter && !facts.vip.empty() ? "Install haproxy and keepalived. " : "";
     text += fmt::format("Run the join command that `{}` printed", origin);
     if (const std::string flag = port_flag(facts); !flag.empty())
         text += ", and add `" + flag.substr(1) + "`";
-    return {where, "", "ready: ", text + "."};
+    return {where, "", is_arbiter ? "as an arbiter" : "ready: ", text + "."};
 }
 
 void add_standby_steps(const RunbookFacts& facts, const std::string& on, const std::string& name,
                        RunbookPage* page) {
     page->steps.push_back({on, "coxctl token create --standby", "coxctl standby"});
     page->steps.push_back(join_step(facts, "the host that takes the place of the standby " + name,
-                                    "token create", true));
+                                    "token create", false));
     page->steps.back().prints = "is replicating the cluster";
 }
 
@@ -149,12 +149,12 @@ void finish_recovery(const RunbookFacts& facts, const std::string& on, const cha
     if (others > 0) {
         page->steps.push_back(join_step(
             facts, others == 1 ? "one other host" : fmt::format("each of {} other hosts", others),
-            command, true));
+            command, false));
         page->steps.back().text += " After an hour, get a new one from `coxctl token create`.";
     }
     for (std::ptrdiff_t i = 0; i < arbiters; ++i) {
         page->steps.push_back({on, "coxctl token create --arbiter", "coxctl join"});
-        page->steps.push_back(join_step(facts, "a host for an arbiter", "token create", false));
+        page->steps.push_back(join_step(facts, "a host for an arbiter", "token create", true));
     }
     if (others > 0) add_balancer_step(facts, on, " again, so that they use all nodes", page);
     for (const Voter& standby : facts.standbys)
@@ -322,7 +322,7 @@ RunbookPage lost_voter(const RunbookFacts& facts, const Voter& lost) {
                      lost.name),
          "coxctl join",
          voters > 4 ? "If this node is lost too, use another that has an API server." : ""},
-        join_step(facts, kNewHost, "token create", !lost.is_arbiter)};
+        join_step(facts, kNewHost, "token create", lost.is_arbiter)};
     page.steps.back().text +=
         fmt::format(" To reuse {}'s host, run `coxctl leave --force` there first.", lost.name);
     if (!lost.is_arbiter) add_balancer_step(facts, on, "", &page);

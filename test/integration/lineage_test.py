@@ -116,9 +116,10 @@ def a_drill_replaces_no_cluster():
 
 
 def a_restore_on_a_new_host_reaches_the_old_ones():
-    for host in nodes:
-        host.power_off()
-    contains(spare.create("restore", SNAPSHOT, "--cluster-key", KEY, errors=True), "belongs to the old cluster")
+    m2.power_off(), m3.power_off()  # m1 keeps running without a quorum
+    restore = "restore", SNAPSHOT, "--cluster-key", KEY
+    contains(spare.create(*restore, "--dry-run"), "stop the old members at https://")
+    contains(spare.create(*restore, errors=True), "belongs to the old cluster")
     for host in nodes:
         host.boot()
     together(nodes, "coxctl start")
@@ -134,9 +135,30 @@ def what_leave_has_saved_can_be_restored():
     contains(config_maps(m1), "before")
 
 
-def unreadable_data_is_set_aside_as_it_is():
+def a_promoted_standby_stops_members_whose_disks_were_rolled_back():
+    spare.join(m1, "--standby")
+    m1.take_image()
     m1.power_off()
-    m1.boot()
+    spare.coxctl("standby", "promote")
+    for _ in range(2):
+        m1.boot()
+        m1.fails("start", reason="coxctl standby promote on m4")
+        m1.revert_to_image()
+    wipe(m1)
+
+
+def nodes_that_leave_together_keep_a_copy():
+    for host in m1, m2:
+        host.join(spare)
+    write(m1, "last")
+    results = together([spare, m1, m2], "coxctl leave --force")
+    equal([code for code, _ in results], [0] * 3, results)
+    equal(sum("and its key in" in output for _, output in results) >= 2, True, f"a quorum of copies: {results}")
+
+
+def unreadable_data_is_set_aside_as_it_is():
+    m1.create("init")
+    m1.coxctl("stop")
     (m1.dir / "state/data/identity").write_text("damaged")
     kept = re.search(r"it is saved in (\S+),", m1.coxctl("leave", "--force", errors=True))[1]
     m1.run("test", "-d", f"{kept}/db", "-a", "-s", f"{kept}.key")
@@ -151,6 +173,8 @@ main(
         a_drill_replaces_no_cluster,
         a_restore_on_a_new_host_reaches_the_old_ones,
         what_leave_has_saved_can_be_restored,
+        a_promoted_standby_stops_members_whose_disks_were_rolled_back,
+        nodes_that_leave_together_keep_a_copy,
         unreadable_data_is_set_aside_as_it_is,
     ]
 )

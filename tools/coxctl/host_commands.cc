@@ -308,7 +308,7 @@ base::Status move(MasterHost* host) {
 
 // The member registers it by itself, as soon as a quorum hears it.
 base::Status wait_for_address(const MasterHost& host) {
-    const auto done = retry_verbosely(kReadyTimeout, [&] { return confirm_client_url(host); });
+    const auto done = retry_verbosely(kReadyTimeout, [&] { return confirm_address(host); });
     if (!done)
         return done.error().with_context(
             "the cluster has not registered the new address yet; this node keeps trying, see "

@@ -44,8 +44,8 @@ base::Status leave() {
 void add_leave_command(CLI::App& app) {
     auto* command = host_command(
         app, "leave",
-        "Remove this node from its cluster and delete its data, configuration and keys. If no "
-        "other member is known to have the data, first save a snapshot and its key.",
+        "Remove this node from its cluster and delete its data, configuration and keys. Unless "
+        "the other members have a quorum, first save a snapshot and its key.",
         leave);
     add_dry_run_flag(command, &leave_flags.dry_run);
     command->add_flag("--delete-cluster", leave_flags.deletes_cluster,

@@ -386,12 +386,15 @@ struct RunningStoreRole final : StoreRole {
     void start_agent() {
         auto made = NodeAgent::start(loop, {config.host_dir, snapshot_dir(), times,
                                             [this] { return uploader ? uploader->error() : ""; },
-                                            kvstore::make_local_client(loop, loop, *node)});
+                                            kvstore::make_local_client(loop, loop, *node),
+                                            [this] { return origin().client_urls; }});
         if (made)
             node_agent = std::move(*made);
         else
             LOG_WARN("config", "coxctl cannot manage this node: {}", made.error().message);
     }
+
+    kvstore::SnapshotOrigin origin() const { return kvstore::SnapshotOrigin::of(host->replica()); }
 
     std::string snapshot_dir() const {
         const std::string beside = config.store.data_dir + "/../snapshots";
@@ -428,9 +431,9 @@ struct RunningStoreRole final : StoreRole {
             next_snapshot = times(std::min(Clock::now(), Clock::from_time_t(newest.st_mtime)));
         }
         // The uploader needs one of this cluster, and one of another cluster is no backup of it.
-        const std::uint64_t origin =
-            has_newest ? kvstore::SnapshotOrigin::read(files.back()).value_or(kvstore::SnapshotOrigin()).cluster : 0;
-        if (next_snapshot && origin != identity.cluster && (uploader || origin != 0))
+        kvstore::SnapshotOrigin saved;
+        if (has_newest) saved = kvstore::SnapshotOrigin::read(files.back()).value_or(saved);
+        if (next_snapshot && saved.cluster != identity.cluster && (uploader || saved.cluster != 0))
             next_snapshot = std::min(*next_snapshot, Clock::now() + kFirstSnapshotDelay);
         snapshots.emplace(loop);
         // The clock may be set meanwhile.
@@ -453,8 +456,8 @@ struct RunningStoreRole final : StoreRole {
     }
 
     void save_snapshot() {
-        auto source = std::make_shared<kvstore::SnapshotExport>(
-            machine->shared_database(), kvstore::SnapshotOrigin::of(host->replica()));
+        auto source =
+            std::make_shared<kvstore::SnapshotExport>(machine->shared_database(), origin());
         auto saved = std::make_shared<std::optional<base::Result<std::string>>>();
         machine->in_background(
             kvstore::Lane::kLong,
