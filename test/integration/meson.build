@@ -26,9 +26,9 @@ also_runs = {'chaos': check_history, 'contract': contract_test, 'differential': 
 # CI repeats these with ASan and UBSan, because the code that they reach has no unit test.
 sanitized = ['command_line', 'simulate_inputs', 'simulate_model', 'top']
 # These start first, so that the run does not end with one of them alone.
-long_ones = ['worker_node', 'hosts', 'host_sequences', 'differential', 'etcd_auth', 'package', 'migration']
+long_ones = ['worker_node', 'hosts', 'clocks', 'host_sequences', 'differential', 'etcd_auth', 'package', 'migration']
 foreach name : ['etcd_api', 'etcd_auth', 'member', 'removal', 'leadership', 'keep_alive', 'etcd_breadth', 'kubectl', 'apply', 'failover', 'command_line', 'breakage',
-    'doctor', 'conditions', 'balancer', 'failure_detectors', 'slow_hosts', 'cluster_spec', 'host_sequences', 'restore_in_place',
+    'doctor', 'conditions', 'balancer', 'failure_detectors', 'slow_hosts', 'cluster_spec', 'clocks', 'host_sequences', 'restore_in_place',
     'damage', 'empty_disk', 'repair', 'full_disk', 'snapshot', 'import', 'health_metrics', 'etcdctl', 'etcd3', 'grpc_client', 'tls', 'history', 'contract', 'differential', 'others_faults',
     'service_account', 'serving', 'custom_resources', 'upstream_answers', 'controllers', 'stored_format', 'rights', 'security', 'authorization', 'answers', 'long_lists', 'webhooks', 'audit', 'pod_certificates', 'conversion', 'envtest', 'hosts', 'package', 'workloads', 'housekeeping', 'kubelet', 'node_joining', 'worker_node', 'aggregation', 'deletion', 'autoscaling', 'stages', 'scheduler', 'chaos',
     'role_isolation', 'crash', 'host_safety', 'responses', 'workers', 'docs', 'wire_nodes', 'top', 'monitoring', 'restart', 'shutdown', 'bursts', 'reload',
