@@ -6,17 +6,8 @@
 
 #include "kvstore/backup/bolt_file.h"
 #include "kvstore/backup/etcd_buckets.h"
-#include "kvstore/replica/replica.h"
 
 namespace kvstore {
-
-SnapshotOrigin SnapshotOrigin::of(const Replica& replica) {
-    SnapshotOrigin out{replica.cluster_id(), {}};
-    for (const Member& member : replica.members())
-        out.client_urls.insert(out.client_urls.end(), member.client_urls.begin(),
-                               member.client_urls.end());
-    return out;
-}
 
 base::Result<SnapshotOrigin> SnapshotOrigin::read(const std::string& path) {
     TRY(const auto file, BoltFile::open(path, BoltFile::Checksum::kSkip));
