@@ -23,8 +23,12 @@ constexpr std::size_t kMaxLineageBytes = std::size_t{1} << 20;
 
 LineageWatch::LineageWatch(base::Loop& loop, MasterHost host,
                            std::shared_ptr<kvstore::Client> store, Members members)
-    : loop_(loop), host_(std::move(host)), store_(std::move(store)), members_(std::move(members)),
-      patience_(loop), tasks_(loop) {
+    : loop_(loop),
+      host_(std::move(host)),
+      store_(std::move(store)),
+      members_(std::move(members)),
+      patience_(loop),
+      tasks_(loop) {
     patience_.after(kPeerPatience, [this] { has_asked_ = true; });
     tasks_.spawn("lineage", begin());
 }

@@ -1,8 +1,8 @@
 #pragma once
 // LineageWatch: exchanges this member's lineage (hosts/node/lineage.h) once with each peer, and
-// periodically with the members of the clusters that its own has replaced, whose disks may return to
-// an earlier state. A member that learns of a later epoch marks its data directory, tells its peers,
-// and ends the process.
+// periodically with the members of the clusters that its own has replaced, whose disks may return
+// to an earlier state. A member that learns of a later epoch marks its data directory, tells its
+// peers, and ends the process.
 //
 // Neither side trusts the other's certificate, because the two clusters may have different CAs by
 // now. The seal of an epoch is the proof. Used and destroyed on one loop.

@@ -24,7 +24,7 @@ class NodeAgent {
             next_snapshot;
         // As SnapshotUploader::error().
         std::function<std::optional<std::string>()> upload_error;
-        std::shared_ptr<kvstore::Client> store;  // of the loop
+        std::shared_ptr<kvstore::Client> store;             // of the loop
         std::function<std::vector<std::string>()> members;  // their client URLs; on the loop
     };
     // Fails if coxctl has not set up the directory.

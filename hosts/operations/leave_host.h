@@ -16,8 +16,8 @@ struct LeaveOptions {
 };
 
 // Removes this host's member from its cluster, and deletes its data, configuration and keys. Unless
-// the other members have a quorum without it, it first saves a snapshot and cluster.key in the state
-// directory, and fails if it can keep neither that snapshot nor the data directory.
+// the other members have a quorum without it, it first saves a snapshot and cluster.key in the
+// state directory, and fails if it can keep neither that snapshot nor the data directory.
 base::Status leave_host(const MasterHost& host, const LeaveOptions& options);
 
 }  // namespace tools

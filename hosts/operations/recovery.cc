@@ -185,9 +185,8 @@ base::Status restore_successor(const MasterHost& host, const RecoveryOptions& fl
     TRY(const auto origin, kvstore::SnapshotOrigin::read(flags.file));
     std::set<std::string> old_members(origin.client_urls.begin(), origin.client_urls.end());
     old_members.erase(host.client_url());
-    const auto live = flags.is_drill
-                          ? std::nullopt
-                          : find_quorum(host, old_members, kQuorumTimeout);
+    const auto live =
+        flags.is_drill ? std::nullopt : find_quorum(host, old_members, kQuorumTimeout);
     const bool is_drill = flags.is_drill || live;
     TRY(const Succession succession,
         seal_epoch(host, flags.file,
