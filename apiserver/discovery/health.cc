@@ -142,6 +142,8 @@ void respond_to_balancer(Worker& server, RequestContext& context) {
     response.body = net::share(trouble.empty() ? "ok" : trouble + "\n");
     // HAProxy closes no connections for the sake of such a server (hosts/balancer/haproxy.cc).
     if (server.store_probe().is_waiting()) response.headers.set("coxswain-datastore", "waiting");
+    // HAProxy sends no new connections to such a server, unless all others are like it.
+    if (server.caches().has_undecrypted()) response.headers.set("coxswain-degraded", "decryption");
     if (!context.exchange->started()) context.exchange->respond(std::move(response));
 }
 
@@ -173,9 +175,15 @@ std::vector<Worker::HealthCheck> Worker::health_checks(bool readiness) const {
         out.emplace_back(std::string("poststarthook/") + hook, bootstrapped);
     out.emplace_back("autoregister-completion", bootstrapped);
     if (readiness) {
-        out.emplace_back("informer-sync",
-                         [this] { return std::string(caches_.ready() ? "" : "not synced"); });
-        out.emplace_back("poststarthook/bootstrap", bootstrapped);
+        // As in kube-apiserver, only a value that is unreadable since the start fails this check.
+        // The load balancer's check ignores it, because the same may be true of every server.
+        out.emplace_back("informer-sync", [this] {
+            if (!caches_.ready()) return std::string("not synced");
+            return std::string(caches_.has_synced() ? "" : "some objects cannot be decrypted");
+        });
+        out.emplace_back("poststarthook/bootstrap", [this] {
+            return std::string(all_bootstrapped() && all_complete() ? "" : "not finished");
+        });
         out.emplace_back("shutdown", [this] {
             return std::string(stopping_ || leaving_ ? "process is shutting down" : "");
         });

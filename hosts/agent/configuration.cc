@@ -82,7 +82,7 @@ NodeResult check_node_config(const RunningNode& node, const json::value& request
                                               resolve_spec(spec, {scratch, ""})}));
     TRY(const Config settings, parse_config(config, "config.yaml"));
     TRY_VOID(check_snapshot_dir(settings));
-    if (settings.store.vip != node.values.store.vip) TRY_VOID(check_vip(settings));
+    if (settings.store.vip != node.values.store.vip) TRY_VOID(check_vip(settings, scratch));
     TRY_VOID(base::write_file_atomic(scratch + "/config.yaml", config, 0600));
     if (request.as_object().contains("changesEncryption"))
         TRY_VOID(check_encryption_change(node, scratch + "/config.yaml"));

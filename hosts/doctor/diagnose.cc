@@ -4,9 +4,9 @@
 #include <set>
 
 #include "hosts/doctor/checks.h"
+#include "hosts/node/lineage.h"
 #include "hosts/node/member_warning.h"
 #include "hosts/system/network_probes.h"
-#include "hosts/node/lineage.h"
 
 namespace tools {
 
@@ -348,7 +348,8 @@ Diagnosis diagnose(const Facts& facts) {
     for (const std::string& line : facts.worker_problems)
         checks.add_worker_problem({"this host"}, line);
     if (facts.is_only_worker) return out;
-    if (facts.members.empty() || !facts.lost_address.empty() || !facts.live_cluster.empty())
+    if (facts.members.empty() || !facts.lost_address.empty() || !facts.live_cluster.empty() ||
+        !facts.clock_error.empty())
         out.skipped.emplace_back("the members");
     if (!facts.has_ready_api) out.skipped.emplace_back(kApiChecks);
     if (facts.on_etcd) {
@@ -362,6 +363,10 @@ Diagnosis diagnose(const Facts& facts) {
     } else if (!facts.successor.empty()) {
         checks.add(Checks::kError, Check::kReplaced, "",
                    "This node has stopped serving: " + facts.successor, kReplacedCure);
+    } else if (!facts.clock_error.empty()) {
+        checks.add(Checks::kError, Check::kWrongClock, "",
+                   "Members' certificates are invalid here, because " + facts.clock_error,
+                   "Run timedatectl set-ntp true on each control-plane node.");
     } else if (!facts.lost_address.empty()) {
         checks.add(Checks::kError, Check::kAddress, "",
                    "This host no longer has its address " + facts.lost_address,

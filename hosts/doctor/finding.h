@@ -16,7 +16,7 @@ enum class Check : std::uint8_t {
     kMember, kMemory, kNodes, kOnEtcd, kPermissions, kProcess, kQuarantine, kQuorum, kQuota,
     kRedundancy, kReload, kRemoved, kRepair, kReplaced, kRestore, kRollout, kScheduler, kSettings,
     kTokens, kTrial, kUnchecked, kUncheckedMember, kUncheckedRole, kUpload, kVersion, kVip, kVrrp,
-    kWebhook, kWorker,
+    kWebhook, kWorker, kWrongClock,
 };
 // clang-format on
 
@@ -97,8 +97,9 @@ inline constexpr CheckRule kCheckRules[] = {
     {Check::kVrrp, "vrrp"},
     {Check::kWebhook, "webhook"},
     {Check::kWorker, "worker"},
+    {Check::kWrongClock, "clock", Gate::kForbidsRestarts},
 };
-static_assert(std::size(kCheckRules) == std::size_t(Check::kWorker) + 1);
+static_assert(std::size(kCheckRules) == std::size_t(Check::kWrongClock) + 1);
 static_assert(std::ranges::all_of(kCheckRules, [](const CheckRule& rule) {
     return &rule == &kCheckRules[std::size_t(rule.check)];
 }));

@@ -9,7 +9,9 @@
 #include "hosts/balancer/haproxy.h"
 #include "hosts/doctor/api_facts.h"
 #include "hosts/doctor/doctor.h"
+#include "hosts/keys/quorum_time.h"
 #include "hosts/node/host_store.h"
+#include "hosts/node/lineage.h"
 #include "hosts/node/live_cluster.h"
 #include "hosts/node/member_warning.h"
 #include "hosts/settings/convergence.h"
@@ -18,7 +20,6 @@
 #include "hosts/system/network_probes.h"
 #include "hosts/system/own_address.h"
 #include "kvstore/admin/key_calls.h"
-#include "hosts/node/lineage.h"
 
 namespace tools {
 
@@ -72,6 +73,7 @@ class Gatherer {
         const auto nodes = find_members();
         if (!nodes) {
             facts_.members_error = nodes.error().message;
+            if (net::call_failure(nodes.error()).rejected_certificate) look_at_clocks();
             look_for_quorum(remembered_members(host_));
             if (!may_be_own(host_.address())) facts_.lost_address = host_.address();
             return std::move(facts_);
@@ -86,6 +88,9 @@ class Gatherer {
             facts_.vip = net::Endpoint{vip, api.port}.to_string();
         if (options_.allows_for_latency) allow_for_latency();
         look_at_members();
+        if (std::ranges::any_of(members_,
+                                [](auto& m) { return m.process.cause().rejected_certificate; }))
+            look_at_clocks();
         std::set<std::string> silent;
         for (const MemberFacts& m : members_)
             if (m.process.failed()) silent.insert(m.node.client_url);
@@ -203,6 +208,12 @@ class Gatherer {
             });
         }
         round.finish();
+    }
+
+    // A clock that is far off makes this host reject every certificate.
+    void look_at_clocks() {
+        const auto clock = hosts::QuorumTime::measure(host_.files()).check_not_outvoted();
+        if (!clock) facts_.clock_error = clock.error().message;
     }
 
     static bool has_quorum(const MemberFacts& m) { return bool(m.quorum); }

@@ -16,17 +16,17 @@
 #include "hosts/doctor/doctor.h"
 #include "hosts/engine/joint_change.h"
 #include "hosts/node/host_store.h"
+#include "hosts/node/lineage.h"
 #include "hosts/node/live_cluster.h"
 #include "hosts/system/progress.h"
 #include "hosts/system/remove_tree.h"
 #include "kvstore/admin/identity.h"
+#include "kvstore/admin/member_id.h"
 #include "kvstore/admin/snapshots.h"
 #include "kvstore/backup/salvage.h"
 #include "kvstore/backup/snapshot_file.h"
-#include "kvstore/proto/rpc.pb.h"
-#include "hosts/node/lineage.h"
 #include "kvstore/backup/snapshot_origin.h"
-#include "kvstore/admin/member_id.h"
+#include "kvstore/proto/rpc.pb.h"
 
 namespace tools {
 
@@ -81,8 +81,8 @@ base::Result<Succession> seal_epoch(const MasterHost& host, const std::string& s
 
 // This host's data from a snapshot, as those of a cluster of its own: members of the one that was
 // are refused by it, and refuse it.
-base::Status make_data(const MasterHost& host, const std::string& file,
-                       const std::string& data_dir, const Succession& succession) {
+base::Status make_data(const MasterHost& host, const std::string& file, const std::string& data_dir,
+                       const Succession& succession) {
     RestoreRequest request;
     request.cluster_id = succession.cluster;
     if (!succession.lineage.empty())
@@ -185,9 +185,8 @@ base::Status restore_successor(const MasterHost& host, const RecoveryOptions& fl
     TRY(const auto origin, kvstore::SnapshotOrigin::read(flags.file));
     std::set<std::string> old_members(origin.client_urls.begin(), origin.client_urls.end());
     old_members.erase(host.client_url());
-    const auto live = flags.is_drill || old_members.empty()
-                          ? std::nullopt
-                          : find_live_cluster(host, old_members, kQuorumTimeout);
+    const auto live =
+        flags.is_drill ? std::nullopt : find_quorum(host, old_members, kQuorumTimeout);
     const bool is_drill = flags.is_drill || live;
     TRY(const Succession succession,
         seal_epoch(host, flags.file,
@@ -245,8 +244,9 @@ base::Status recover(const RecoveryOptions& flags) {
     if (!flags.force) {
         if (const auto successor = replaced_by(host.data_dir()))
             return base::Error(base::Code::kFailedPrecondition,
-                               successor->text() + ". Recover from a node of that cluster, or add "
-                                                   "--force to replace it with this node's data");
+                               successor->text() +
+                                   ". Recover from a node of that cluster, or add "
+                                   "--force to replace it with this node's data");
         TRY_VOID(check_quorum_is_lost(host, remembered));
         const Facts facts = gather_facts(host, {kQuorumTimeout, true});
         if (const std::string hazard = recovery_hazard(facts, host.name()); !hazard.empty())
@@ -316,6 +316,10 @@ base::Status restore(const RecoveryOptions& flags) {
     if (flags.dry_run) {
         fmt::print("write {}\nrestore the data into {}\n{}\n", host.config_file(), host.data_dir(),
                    host.describe_start());
+        TRY(const auto origin, kvstore::SnapshotOrigin::read(flags.file));
+        if (!flags.is_drill && !origin.client_urls.empty())
+            fmt::print("stop the old members at {} when they are reached, unless they serve now\n",
+                       fmt::join(origin.client_urls, ", "));
         return {};
     }
     auto written = host.write(*keyring, key, "");

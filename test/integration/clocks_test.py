@@ -113,6 +113,7 @@ def a_host_that_is_years_off_changes_nothing_while_it_runs_or_at_its_start() -> 
         eventually("m3 reports its clock", lambda: has_clock_condition(m3), 90, 0.5)
         keyring = (m1.dir / "keyring").read_bytes()
         rejects_changes(m3)
+        equal([finding["check"] for finding in m3.diagnosis()["findings"]], ["clock"])
         m3.power_off()
         reports = logged_reports(m3)
         m3.boot()

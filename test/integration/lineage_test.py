@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Hosts that were given up come back, addresses change, and the last copy of the data leaves."""
+"""Hosts that were given up come back, and the last copy of the data leaves."""
 
 import json
 import re
@@ -25,7 +25,9 @@ def together(hosts, line):
 def write(host, name):
     apply = "apply", "-f-", "--validate=false"
     thing = json.dumps({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": name}})
-    eventually(f"{name} is written", lambda: host.kubectl("-s", f"https://{host.address}:6443", *apply, stdin=thing), 60)
+    eventually(
+        f"{name} is written", lambda: host.kubectl("-s", f"https://{host.address}:6443", *apply, stdin=thing), 60
+    )
 
 
 def config_maps(host):
@@ -114,9 +116,10 @@ def a_drill_replaces_no_cluster():
 
 
 def a_restore_on_a_new_host_reaches_the_old_ones():
-    for host in nodes:
-        host.power_off()
-    contains(spare.create("restore", SNAPSHOT, "--cluster-key", KEY, errors=True), "belongs to the old cluster")
+    m2.power_off(), m3.power_off()  # m1 keeps running without a quorum
+    restore = "restore", SNAPSHOT, "--cluster-key", KEY
+    contains(spare.create(*restore, "--dry-run"), "stop the old members at https://")
+    contains(spare.create(*restore, errors=True), "belongs to the old cluster")
     for host in nodes:
         host.boot()
     together(nodes, "coxctl start")
@@ -132,29 +135,30 @@ def what_leave_has_saved_can_be_restored():
     contains(config_maps(m1), "before")
 
 
-def two_nodes_swap_their_addresses():
-    for host in m2, m3:
-        host.join(m1)
-    for host in m1, m2, m3:
-        host.power_off()
-    m2.address, m3.address = m3.address, m2.address
-    m2.boot(), m3.boot()
-    # Without m1, neither of them finds the other one.
-    m2.interrupted(f"timeout 3 coxctl start --address {m2.address}")
-    m1.boot()
-    with ThreadPoolExecutor() as pool:
-        starts = [pool.submit(host.coxctl, "start", "--address", host.address) for host in nodes]
-        for one in starts:
-            one.result()
-    listed = json.loads(m1.coxctl("member", "list", "-o", "json"))["members"]
-    equal({m["name"]: m["peer_urls"] for m in listed}, {n.name: [f"https://{n.address}:2380"] for n in nodes})
-    m1.is_healthy()
+def a_promoted_standby_stops_members_whose_disks_were_rolled_back():
+    spare.join(m1, "--standby")
+    m1.take_image()
+    m1.power_off()
+    spare.coxctl("standby", "promote")
+    for _ in range(2):
+        m1.boot()
+        m1.fails("start", reason="coxctl standby promote on m4")
+        m1.revert_to_image()
+    wipe(m1)
+
+
+def nodes_that_leave_together_keep_a_copy():
+    for host in m1, m2:
+        host.join(spare)
+    write(m1, "last")
+    results = together([spare, m1, m2], "coxctl leave --force")
+    equal([code for code, _ in results], [0] * 3, results)
+    equal(sum("and its key in" in output for _, output in results) >= 2, True, f"a quorum of copies: {results}")
 
 
 def unreadable_data_is_set_aside_as_it_is():
-    for host in nodes:
-        host.power_off()
-    m1.boot()
+    m1.create("init")
+    m1.coxctl("stop")
     (m1.dir / "state/data/identity").write_text("damaged")
     kept = re.search(r"it is saved in (\S+),", m1.coxctl("leave", "--force", errors=True))[1]
     m1.run("test", "-d", f"{kept}/db", "-a", "-s", f"{kept}.key")
@@ -169,7 +173,8 @@ main(
         a_drill_replaces_no_cluster,
         a_restore_on_a_new_host_reaches_the_old_ones,
         what_leave_has_saved_can_be_restored,
-        two_nodes_swap_their_addresses,
+        a_promoted_standby_stops_members_whose_disks_were_rolled_back,
+        nodes_that_leave_together_keep_a_copy,
         unreadable_data_is_set_aside_as_it_is,
     ]
 )

@@ -83,6 +83,8 @@ constexpr base::Millis kDrain{2000};
 // What a request's message may have beside the request, as for etcd: a little more is told so in
 // its words, and what is larger by gRPC.
 constexpr std::size_t kMessageOverhead = 512 << 10;
+// An arbiter serves no reads, and writes do not wait for it while the servers are up.
+constexpr std::size_t kArbiterBufferBytes = 4 << 20;
 constexpr base::Millis kSnapshotCheck{1000};
 // A new cluster has stored its keyring by then.
 constexpr std::chrono::seconds kFirstSnapshotDelay{30};
@@ -197,6 +199,10 @@ struct RunningStoreRole final : StoreRole {
         TRY(ParsedSettings settings, ParsedSettings::from(config));
         kvstore::Machine::Options machine_options;
         machine_options.directory = config.store.data_dir + "/db";
+        if (config.arbiter) {
+            machine_options.database.write_buffer_bytes = kArbiterBufferBytes;
+            machine_options.database.block_cache_bytes = kArbiterBufferBytes;
+        }
         machine_options.now_ms = [] {
             return std::chrono::duration_cast<base::Millis>(
                        std::chrono::steady_clock::now().time_since_epoch())
@@ -380,12 +386,15 @@ struct RunningStoreRole final : StoreRole {
     void start_agent() {
         auto made = NodeAgent::start(loop, {config.host_dir, snapshot_dir(), times,
                                             [this] { return uploader ? uploader->error() : ""; },
-                                            kvstore::make_local_client(loop, loop, *node)});
+                                            kvstore::make_local_client(loop, loop, *node),
+                                            [this] { return origin().client_urls; }});
         if (made)
             node_agent = std::move(*made);
         else
             LOG_WARN("config", "coxctl cannot manage this node: {}", made.error().message);
     }
+
+    kvstore::SnapshotOrigin origin() const { return kvstore::SnapshotOrigin::of(host->replica()); }
 
     std::string snapshot_dir() const {
         const std::string beside = config.store.data_dir + "/../snapshots";
@@ -422,9 +431,9 @@ struct RunningStoreRole final : StoreRole {
             next_snapshot = times(std::min(Clock::now(), Clock::from_time_t(newest.st_mtime)));
         }
         // The uploader needs one of this cluster, and one of another cluster is no backup of it.
-        const std::uint64_t origin =
-            has_newest ? kvstore::SnapshotOrigin::read(files.back()).value_or(kvstore::SnapshotOrigin()).cluster : 0;
-        if (next_snapshot && origin != identity.cluster && (uploader || origin != 0))
+        kvstore::SnapshotOrigin saved;
+        if (has_newest) saved = kvstore::SnapshotOrigin::read(files.back()).value_or(saved);
+        if (next_snapshot && saved.cluster != identity.cluster && (uploader || saved.cluster != 0))
             next_snapshot = std::min(*next_snapshot, Clock::now() + kFirstSnapshotDelay);
         snapshots.emplace(loop);
         // The clock may be set meanwhile.
@@ -447,8 +456,8 @@ struct RunningStoreRole final : StoreRole {
     }
 
     void save_snapshot() {
-        auto source = std::make_shared<kvstore::SnapshotExport>(
-            machine->shared_database(), kvstore::SnapshotOrigin::of(host->replica()));
+        auto source =
+            std::make_shared<kvstore::SnapshotExport>(machine->shared_database(), origin());
         auto saved = std::make_shared<std::optional<base::Result<std::string>>>();
         machine->in_background(
             kvstore::Lane::kLong,
