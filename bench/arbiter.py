@@ -143,7 +143,8 @@ def main() -> None:
     print(f"Median write, with a fast arbiter: {median_write_ms(servers[0].kubeconfig):.1f} ms", flush=True)
 
     def with_role(is_leader: bool) -> Master:
-        return eventually("a server leads", lambda: [h for h in servers if h.store()["leader"] == is_leader][0])
+        host: Master = eventually("a server leads", lambda: [h for h in servers if h.store()["leader"] == is_leader][0])
+        return host
 
     with slow_disks([disk], FSYNC_S), slow_links([(host, arbiter) for host in servers], ROUND_TRIP_S):
         print(f"Median write, with a slow arbiter: {median_write_ms(servers[0].kubeconfig):.1f} ms", flush=True)

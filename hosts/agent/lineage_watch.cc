@@ -2,6 +2,7 @@
 
 #include <cstdlib>
 
+#include "base/conditions.h"
 #include "base/log.h"
 #include "client/batch.h"
 #include "hosts/keys/join.h"

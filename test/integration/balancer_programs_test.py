@@ -69,13 +69,14 @@ def the_service_and_haproxy_sync_keep_a_working_file() -> None:
     separate.write_text(a.coxctl("haproxy-config"))
     kubeconfig.write_text(a.coxctl("kubeconfig", "create", "--user=lb", "--group=coxswain:load-balancers"))
     sync = ("haproxy-sync", separate, "--kubeconfig", kubeconfig, "--reload=echo reloaded")
-    before = own.read_text(), separate.read_text()
+    before = separate.read_text()
     with lacking("haproxy", "server m2"):
         b.join(a)
         eventually("doctor names it", lambda: contains(a.coxctl("doctor", check=False)[1], REJECTS) is None, 60, 0.5)
         for flags in [], ["--dry-run"]:
             equal("reloaded" in a.fails(*sync, *flags, reason=REJECTS), False)
-        equal((own.read_text(), separate.read_text()), before)
+        # The service may have seen m2 under its ID, before it had published its name.
+        equal(("server m2" in own.read_text(), separate.read_text()), (False, before))
         contains(a.coxctl(*sync, "--force"), "reloaded")
         # Only m1 has a file, so its HAProxy must restart with the old one.
         pid = (own.parent / "pid").read_text()
