@@ -183,7 +183,10 @@ struct MemberChecks : Checks {
         if (has_quorum) return;
         if (facts.members.empty())
             return add(kError, Check::kQuorum, "", "No member responds: " + facts.members_error,
-                       "Run coxctl start on each node, all at once.");
+                       facts.has_rejected_certificate
+                           ? "A certificate is rejected, so first run timedatectl set-ntp true on "
+                             "each node. Then run coxctl start on each, all at once."
+                           : "Run coxctl start on each node, all at once.");
         // A recovery can lose writes, so it is no cure while enough hosts exist.
         const char* cure =
             "Start the other hosts, or repair the network to them. Only if they are permanently "

@@ -163,6 +163,7 @@ struct Facts {
     std::string vip;          // HOST:PORT
     bool is_removed = false;  // a quorum says that this node is not a member
     std::string members_error;
+    bool has_rejected_certificate = false;  // in a call to a member, by either side
     std::vector<MemberFacts> members;
     bool has_ready_api = false;  // so the facts that need one were sought
     Fact<Records> records;

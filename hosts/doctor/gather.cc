@@ -212,6 +212,7 @@ class Gatherer {
 
     // A clock that is far off makes this host reject every certificate.
     void look_at_clocks() {
+        facts_.has_rejected_certificate = true;
         const auto clock = hosts::QuorumTime::measure(host_.files()).check_not_outvoted();
         if (!clock) facts_.clock_error = clock.error().message;
     }
