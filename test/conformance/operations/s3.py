@@ -168,7 +168,9 @@ def a_running_cluster_restores_from_the_bucket() -> None:
 
 def a_manual_snapshot_is_compressed_and_restores() -> None:
     url = node.coxctl("snapshot", "save", "s3://backups/manual", "--snapshot-s3-compression=gzip").split()[1]
-    put_empty("backups/manual/cp-20990101T000000Z-r1.db")
+    cluster, source = url.rsplit("/", 1)[1].split("-")[:2]
+    equal((len(cluster), source), (16, "manual"), "the name begins with the cluster's ID")
+    put_empty(f"backups/manual/{cluster}-cp-20990101T000000Z-r1.db")
     newest = json.loads(node.coxctl("snapshot", "list", "s3://backups/manual", "--output=json"))["snapshots"][-1]
     equal((newest["url"], url[-6:]), (url, ".db.gz"))
     contains(node.coxctl("restore", "--in-place", "--dry-run", url, errors=True), f"revision {newest['revision']}")
