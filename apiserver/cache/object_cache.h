@@ -136,7 +136,7 @@ class ObjectCache {
     void recalled(std::int64_t since);
     void clear();
     void reset_subscribers();
-    // Returns the change that subscribers were told of; null if there is none. A change to or from
+    // Returns the change that was sent to the subscribers, or null. A change to or from
     // a value that cannot be decrypted resets them instead.
     CacheEventPtr apply(const kvstore::Event& event);
     // A follower's side: what another cache of the same resource has, and what its apply()

@@ -16,7 +16,7 @@ namespace {
 // How long a silent peer delays the API server's start, and the exit of a replaced member.
 constexpr base::Millis kPeerPatience{1000};
 constexpr base::Millis kExchangeTimeout{5000};
-// A lost host may return at any time. An address that responds may be in use for good.
+// A lost host may return at any time. An address that responds may belong to a new member.
 constexpr base::Millis kPauseAfterSilence{2000}, kPauseAfterResponse{30'000};
 constexpr std::size_t kMaxLineageBytes = std::size_t{1} << 20;
 

@@ -20,7 +20,7 @@ inline constexpr const char* kHostDirectory = "/etc/coxswain";
 
 enum class NodeRole : std::uint8_t {
     kServer,
-    kStandby,  // replicates without a vote, and serves no API
+    kStandby,  // replicates as a learner, and serves no API
     kArbiter,  // votes, and serves no API
 };
 

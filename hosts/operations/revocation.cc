@@ -186,7 +186,7 @@ base::Status run_revocation(const MasterHost& host, JointChange change,
         members = std::make_unique<KeyringChange>(found);
         TRY(const std::string text, own());
         hosts::QuorumTime time = hosts::QuorumTime::measure(host.files());
-        // Whoever has a lost node may set its clock.
+        // An attacker who has a lost node controls its clock.
         std::erase_if(time.offsets, [&](const auto& one) { return !members->has(one.first); });
         TRY_VOID(time.check_unanimous());
         if (!options.force) TRY_VOID(check_no_workers(host));

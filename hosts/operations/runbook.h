@@ -46,7 +46,7 @@ struct RunbookPage {
     std::string signs;  // the symptoms
     std::vector<RunbookStep> steps;
     std::string after;
-    std::vector<std::string> aliases;  // the names of pages that this one stands in for
+    std::vector<std::string> aliases;  // other names that select this page
 };
 
 std::vector<RunbookPage> runbook(const RunbookFacts& facts);

@@ -48,7 +48,7 @@ struct TcpPeers::Impl : std::enable_shared_from_this<TcpPeers::Impl> {
     bool is_removed(NodeId peer) const { return options.is_removed && options.is_removed(peer); }
     base::Result<net::Endpoint> endpoint(NodeId peer, std::size_t attempt, bool* secure) const;
     void add_hint(NodeId peer, NodeId source, const std::string& url);
-    // For a kPong: where this member believes that its peers listen. Empty without `own_url`.
+    // For a kPong: the last known URL of each peer. Empty without `own_url`.
     std::string directory() const;
     std::string hello(NodeId to, std::uint64_t stream, bool express = false) const;
     // Says why a connection from there was closed, but the same not all the time.

@@ -2,6 +2,7 @@
 
 import contextlib
 import http.server
+import re
 import socketserver
 import threading
 import time
@@ -14,8 +15,10 @@ class Bucket(socketserver.ThreadingTCPServer):
 
     daemon_threads = True
 
-    def __init__(self, address: str) -> None:
+    def __init__(self, address: str, access_key: str = "", region: str = "") -> None:
+        """With `access_key` and `region`, it rejects a request that names others."""
         super().__init__((address, 0), _Handler)
+        self.credential = f"={access_key}/.*/{region}/" if access_key else ""
         self.endpoint = f"http://{address}:{self.server_address[1]}"
         self.objects: dict[str, tuple[bytes, str]] = {}  # the content and the time of its upload, by key
         threading.Thread(target=self.serve_forever, daemon=True).start()
@@ -39,6 +42,14 @@ class _Handler(http.server.BaseHTTPRequestHandler):
             self.end_headers()
             if self.command != "HEAD":
                 self.wfile.write(body)
+
+    def parse_request(self) -> bool:
+        if not super().parse_request():
+            return False
+        if re.search(self.server.credential, self.headers.get("Authorization", "")):
+            return True
+        self.respond(403, b"<Error><Code>AccessDenied</Code></Error>")
+        return False
 
     def key(self) -> str:
         return urllib.parse.unquote(urllib.parse.urlsplit(self.path).path[1:].partition("/")[2])

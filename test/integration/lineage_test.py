@@ -53,6 +53,7 @@ def lost_hosts_that_return_after_a_recovery_stop():
     write(m1, "before")
     m2.power_off(), m3.power_off()
     m1.coxctl("recover")
+    contains(m1.coxctl("get", "/coxswain/lineage"), "coxctl recover")
     write(m1, "after")
     m2.boot(), m3.boot()
     for code, output in together([m2, m3], "coxctl start"):

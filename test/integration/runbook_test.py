@@ -6,19 +6,16 @@ two voters with a VIP and a standby at another site, and of five voters behind a
 voters, and injects the faults that lose no host.
 """
 
-import http.server
 import json
 import os
 import re
 import shutil
 import subprocess
 import sys
-import threading
-import time
-import urllib.parse
 from collections.abc import Sequence
 
 from harness import COXCTL, COXSWAIN, HAPROXY_USER, contains, equal, eventually, kubectl, main, namespaces, run
+from harness.bucket import Bucket
 from harness.ha_cluster import PROGRAMS, Master
 from harness.namespaces import DISKS, FLOATING, OWN
 
@@ -36,42 +33,6 @@ FAST = "--set=shutdown-delay-duration: 0s"
 NEW_HOST, SURVIVOR, AFFECTED = "a new host", "the surviving node", "the affected node"
 OLD_HOSTS, REMAINING = "each other old host that is running", "a remaining control-plane node"
 NEW_STANDBY = "the host that takes the place of the standby "
-
-
-class Bucket(http.server.BaseHTTPRequestHandler):
-    """Checks the access key and the region, but not the signature."""
-
-    objects: dict[str, tuple[bytes, str]] = {}  # noqa: RUF012: all requests share it
-
-    def serve(self) -> None:
-        url = urllib.parse.urlsplit(self.path)
-        key = urllib.parse.unquote(url.path[1:].partition("/")[2])
-        status, body = 200, self.rfile.read(int(self.headers.get("content-length", 0)))
-        if not re.search(f"={ACCESS_KEY}/.*/{REGION}/", self.headers.get("authorization", "")):
-            status, body = 403, b"<Error><Code>AccessDenied</Code></Error>"
-        elif not key:
-            prefix = urllib.parse.parse_qs(url.query).get("prefix", [""])[0]
-            rows = "".join(
-                f"<Contents><Key>{name}</Key><Size>{len(data)}</Size><LastModified>{when}</LastModified></Contents>"
-                for name, (data, when) in sorted(self.objects.items())
-                if name.startswith(prefix)
-            )
-            body = f"<ListBucketResult><IsTruncated>false</IsTruncated>{rows}</ListBucketResult>".encode()
-        elif self.command == "PUT":
-            self.objects[key], body = (body, time.strftime("%FT%T.000Z", time.gmtime())), b""
-        elif self.command == "DELETE":
-            self.objects.pop(key, None)
-        else:
-            status, body = (200, self.objects[key][0]) if key in self.objects else (404, b"")
-        self.send_response(status)
-        self.send_header("content-length", str(len(body)))
-        self.end_headers()
-        self.wfile.write(body)
-
-    do_GET = do_PUT = do_DELETE = serve
-
-    def log_message(self, *_: object) -> None:
-        pass
 
 
 class RemoteHost(Master):
@@ -221,12 +182,11 @@ operator: Operator
 
 def one_voter_is_restored_from_its_bucket() -> None:
     global operator  # noqa: PLW0603: the next tests go on with this cluster
-    server = http.server.ThreadingHTTPServer((OWN, 9000), Bucket)
-    threading.Thread(target=server.serve_forever, daemon=True).start()
+    bucket = Bucket(OWN, ACCESS_KEY, REGION)
     (DISKS / "credentials").write_text(CREDENTIALS)
     spec = {
         "snapshot-s3-url": BUCKET,
-        "snapshot-s3-endpoint": f"http://{OWN}:9000",
+        "snapshot-s3-endpoint": bucket.endpoint,
         "snapshot-s3-region": REGION,
         "snapshot-s3-credentials-file": "$FILES/s3",
         "$FILES/s3": CREDENTIALS,
