@@ -12,6 +12,7 @@
 #include "api/release.h"
 #include "api/status.h"
 #include "api/util.h"
+#include "base/conditions.h"
 #include "base/log.h"
 #include "client/batch.h"
 #include "controllers/custom_resources.h"
@@ -70,6 +71,20 @@ base::Millis recheck_delay(const Namespace& ns) {
     return std::clamp(std::chrono::duration_cast<base::Millis>(age) / 20, kMinRecheck, kMaxRecheck);
 }
 
+// A namespace that outlasts its pods' usual grace periods by far is a standing condition.
+void note_progress(const Namespace& ns, const Left& left) {
+    const auto age = api::wall_now() - api::from_time(ns.metadata().deletiontimestamp());
+    if (left.is_empty() || age < std::chrono::minutes(10))
+        return base::report_success(base::ConditionType::kNamespace, ns.metadata().name());
+    std::vector<std::string> causes(left.content.begin(), left.content.end());
+    for (const auto& [finalizer, count] : left.finalizers)
+        causes.push_back("the finalizer " + finalizer + " remains");
+    causes.insert(causes.end(), left.failures.begin(), left.failures.end());
+    if (!left.discovery_failure.empty()) causes.push_back(left.discovery_failure);
+    base::report_failure(base::ConditionType::kNamespace, ns.metadata().name(),
+                         fmt::to_string(fmt::join(causes, "; ")));
+}
+
 // The resource may be gone, or may not implement a verb that discovery lists.
 bool is_unsupported(const base::Error& error) {
     constexpr int kMethodNotAllowed = 405;
@@ -113,6 +128,7 @@ class Namespaces final : public api::Controller {
         if (std::find(held.begin(), held.end(), kFinalizer) == held.end()) co_return base::Status();
         const Left left = co_await empty(key);
         if (!left.is_empty()) queue().add_after(key, recheck_delay(*ns));
+        note_progress(*ns, left);
         CO_TRY(ns, co_await report(ns, left));
         if (!left.is_empty()) co_return base::Status();
         auto next = api::copy(*ns);

@@ -2,6 +2,7 @@
 
 #include <dirent.h>
 #include <fcntl.h>
+#include <fmt/format.h>
 #include <sys/file.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -17,6 +18,7 @@
 #include <set>
 #include <thread>
 
+#include "base/conditions.h"
 #include "base/file.h"
 #include "base/log.h"
 #include "base/metrics.h"
@@ -38,6 +40,13 @@ base::Histogram& sync_seconds() {
         {0.0001, 0.00025, 0.0005, 0.001, 0.002, 0.004, 0.008, 0.016, 0.032, 0.064, 0.128, 0.256,
          0.512, 1.024, 2.048, 4.096, 8.192});
     return h;
+}
+
+void note_sync(std::chrono::duration<double> took) {
+    sync_seconds().observe(took.count());
+    if (took.count() < 1) return base::report_success(base::ConditionType::kSlowDisk);
+    base::report_failure(base::ConditionType::kSlowDisk, "",
+                         fmt::format("the last fsync took {:.1f} s", took.count()));
 }
 
 // What is made ahead of need must not be what makes the disk full.
@@ -154,9 +163,7 @@ class Writer {
         for (const std::string& name : dirty_)
             if (base::sync_data(open_.at(name)) != 0)
                 storage_failed(base::errno_error(errno, "fdatasync " + name));
-        if (!dirty_.empty())
-            sync_seconds().observe(
-                std::chrono::duration<double>(std::chrono::steady_clock::now() - start).count());
+        if (!dirty_.empty()) note_sync(std::chrono::steady_clock::now() - start);
         dirty_.clear();
         if (!directory_changed_) return;
         const int fd = ::open(directory_.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC);

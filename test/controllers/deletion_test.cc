@@ -4,6 +4,7 @@
 #include "api/proto/certificates_v1.pb.h"
 #include "api/proto/custom.pb.h"
 #include "api/status.h"
+#include "base/conditions.h"
 #include "controllers/auth/certificates.h"
 #include "controllers/auth/service_account.h"
 #include "controllers/housekeeping/garbage_collector.h"
@@ -39,6 +40,28 @@ class DeletionTest : public test::Cluster {
         return server_->find<ConfigMap>("own/" + name);
     }
 };
+
+TEST_F(DeletionTest, ANamespaceThatIsStuckForLongIsAStandingCondition) {
+    test::on_loop(loop_, [this]() -> base::Awaitable<void> {
+        auto held = config("held");
+        held->mutable_metadata()->add_finalizers("example.com/hold");
+        server_->put(held);
+        auto ns = std::make_shared<Namespace>();
+        ns->mutable_metadata()->set_name("own");
+        ns->mutable_metadata()->mutable_deletiontimestamp()->set_seconds(1'000'000'000);
+        ns->mutable_spec()->add_finalizers("kubernetes");
+        server_->put(ns);
+        std::vector<std::unique_ptr<api::Controller>> all;
+        all.push_back(controllers::make_namespace(loop_, client_, *informers_));
+        co_await start(std::move(all));
+        EXPECT_TRUE(co_await test::eventually([] {
+            return std::ranges::any_of(base::standing_conditions(), [](const auto& one) {
+                return one.subject == "own" && one.error.ends_with("example.com/hold remains");
+            });
+        }));
+        co_await stop();
+    });
+}
 
 TEST_F(DeletionTest, ADeletedNamespaceIsEmptiedThenGoes) {
     test::on_loop(loop_, [this]() -> base::Awaitable<void> {

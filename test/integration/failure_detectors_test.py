@@ -118,11 +118,20 @@ def holders_keep_their_leases_on_slow_disks() -> None:
     equal(transitions(), before)
 
 
+def doctor_names_a_slow_disk() -> None:
+    here, slow, _ = cluster.masters
+    with slow_disks([slow.fsyncs], 1.5):
+        here.names("--timeout=10s", condition=f"{slow.name} cannot sync its Raft log")
+        equal("MTU" in str(here.findings("--timeout=10s")), False)
+    eventually("the condition ends", lambda: "cannot sync" not in str(here.findings()))
+
+
 main(
     [
         health_checks_reuse_their_connections,
         holders_keep_their_leases_on_slow_disks,
         a_pause_of_all_members_closes_no_connection,
         a_hanging_member_loses_its_connections_even_if_all_are_distant,
+        doctor_names_a_slow_disk,
     ]
 )
