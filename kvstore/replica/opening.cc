@@ -58,6 +58,8 @@ base::Status Replica::Impl::open() {
     core_options.heartbeat_ticks = ticks_of(options.heartbeat);
     core_options.election_ticks = ticks_of(options.election_min);
     core_options.disk_stall_ticks = ticks_of(options.disk_stall);
+    // The cache is for a leader's slow followers, and such a member leads only briefly.
+    if (options.leader_priority == raft::kLowestPriority) core_options.cache_bytes /= 8;
     core_options.priority = options.leader_priority;
     if (options.lease_reads) {
         const base::Millis lease = (options.election_min - 2 * options.tick) * 7 / 10;

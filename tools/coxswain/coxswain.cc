@@ -18,6 +18,7 @@
 #include "base/huge_pages.h"
 #include "base/log.h"
 #include "base/memory.h"
+#include "base/memory.h"
 #include "base/metrics.h"
 #include "base/process_status.h"
 #include "base/version.h"
@@ -71,9 +72,12 @@ void block_signals(sigset_t* set) {
     std::signal(SIGPIPE, SIG_IGN);
 }
 
-void wait_for_signal(const sigset_t& set) {
+// `each_second` may be null.
+void wait_for_signal(const sigset_t& set, void (*each_second)() = nullptr) {
+    const timespec second{.tv_sec = 1};
     int signal = 0;
-    sigwait(&set, &signal);
+    while ((signal = sigtimedwait(&set, nullptr, each_second != nullptr ? &second : nullptr)) < 0)
+        if (each_second != nullptr) each_second();
     base::g_is_exiting = true;
     LOG_INFO("main", "stopping on signal {}", signal);
 }
@@ -178,7 +182,8 @@ base::Result<std::unique_ptr<tools::RoleSupervisor>> supervise_roles(const tools
 int run_without_api(const sigset_t& signals, tools::StoreRole& store, tools::HostRole* keys) {
     if (store.agent() != nullptr) store.agent()->note_started();
     tools::notify_service_manager("READY=1");
-    wait_for_signal(signals);
+    // It serves no clients, so memory counts for more than the page faults.
+    wait_for_signal(signals, base::release_free_memory);
     store.leave();
     if (keys != nullptr) keys->stop();
     store.stop();
