@@ -40,23 +40,28 @@ base::Awaitable<void> LineageWatch::stop() {
     return tasks_.stop();
 }
 
-base::Awaitable<void> LineageWatch::begin() {
-    // The lineage is as old as the data, so a member that has the keyring has that too.
+base::Awaitable<void> LineageWatch::load() {
+    // The epochs are as old as the data, so a member that has the keyring has them too.
     etcdserverpb::RangeRequest request;
     request.set_key(std::string(hosts::kKeyringKey));
     request.set_range_end(std::string(kLineageKey) + '\0');
     request.set_serializable(true);
-    for (base::Retry poll({base::Millis(5), base::Millis(1000)}); !latest_;) {
-        const auto found = co_await store_->range(request);
-        if (found && !found->kvs().empty() && found->kvs(0).key() == hosts::kKeyringKey) {
-            const auto& last = *found->kvs().rbegin();
-            const auto own = Lineage::decode(last.key() == kLineageKey ? last.value() : "");
-            if (!own) co_return LOG_ERROR("store", "{}", own.error().message);
-            cluster_ = found->header().cluster_id();
-            latest_ = *own;
-        } else if (tasks_.stopping() || !co_await base::sleep_for(poll.next_pause())) {
-            co_return;
-        }
+    const auto found = co_await store_->range(request);
+    if (!found || found->kvs().empty() || found->kvs(0).key() != hosts::kKeyringKey || is_replaced_)
+        co_return;
+    const auto& last = *found->kvs().rbegin();
+    const auto own = Lineage::decode(last.key() == kLineageKey ? last.value() : "");
+    if (!own) co_return LOG_ERROR("store", "{}", own.error().message);
+    cluster_ = found->header().cluster_id();
+    revision_ = found->header().revision();
+    latest_ = *own;
+}
+
+base::Awaitable<void> LineageWatch::begin() {
+    for (base::Retry poll({base::Millis(5), base::Millis(1000)});;) {
+        co_await load();
+        if (latest_) break;
+        if (tasks_.stopping() || !co_await base::sleep_for(poll.next_pause())) co_return;
     }
     std::set<std::string> former;
     for (const Epoch& epoch : latest_->epochs)
@@ -117,15 +122,16 @@ base::Awaitable<void> LineageWatch::serve(std::shared_ptr<net::Exchange> exchang
     const auto body = co_await exchange->read_body(kMaxLineageBytes);
     const auto theirs = body ? Lineage::decode(*body) : body.error();
     if (!theirs) co_return exchange->respond(net::Response::of(400, theirs.error().message));
+    if (!tasks_.stopping()) co_await load();
     if (!latest_) co_return exchange->respond(net::Response::of(503, "it has no data yet"));
     learn(*theirs);
     exchange->respond(net::Response::of(200, json_of(*latest_), "application/json"));
 }
 
 void LineageWatch::learn(const Lineage& other) {
-    if (!latest_ || other.epochs.empty() || is_replaced_ || tasks_.stopping()) return;
+    if (!latest_ || is_replaced_ || tasks_.stopping()) return;
     auto successor =
-        latest_->successor_in(other, cluster_, host_.files().cluster_key().value_or(""));
+        latest_->successor_in(other, cluster_, revision_, host_.files().cluster_key().value_or(""));
     if (!successor) return;
     is_replaced_ = true;
     latest_ = other;
@@ -133,7 +139,7 @@ void LineageWatch::learn(const Lineage& other) {
 }
 
 base::Awaitable<void> LineageWatch::step_down(Epoch successor) {
-    LOG_ERROR("store", "{}, so this node stops. {}", successor.text(), kReplacedCure);
+    LOG_ERROR("store", "{}, so this node stops. {}", successor.text(), successor.cure());
     if (const auto marked = mark_replaced(host_.data_dir(), cluster_, successor); !marked)
         LOG_ERROR("store", "cannot record that: {}", marked.error().message);
     // The successor does not know the members that have joined since its data was saved.

@@ -41,6 +41,8 @@ class LineageWatch {
     base::Awaitable<void> serve(std::shared_ptr<net::Exchange> exchange);
 
   private:
+    // Reads the member's lineage and revision, unless it has no data yet.
+    base::Awaitable<void> load();
     base::Awaitable<void> begin();
     base::Awaitable<void> contact(std::string url, bool is_former_member);
     std::set<std::string> peers() const;
@@ -55,6 +57,7 @@ class LineageWatch {
     Members members_;
     std::optional<Lineage> latest_;  // its own, or its successor's; nullopt while it has no data
     std::uint64_t cluster_ = 0;
+    std::int64_t revision_ = 0;
     std::set<std::string> unasked_;
     std::set<net::HttpClient*> calls_;
     std::atomic<bool> has_asked_ = false;

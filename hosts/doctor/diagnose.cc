@@ -227,6 +227,8 @@ struct MemberChecks : Checks {
     }
 
     std::string cure_for_isolated(const MemberFacts& m) const {
+        for (const base::Condition& condition : m.process->conditions)
+            if (condition.is(base::ConditionType::kSlowDisk)) return condition.cure;
         for (const MemberFacts& other : facts.members) {
             if (!other.quorum) continue;
             if (is_cut_off(m, other) || is_cut_off(other, m)) return kRouteCure;
@@ -355,6 +357,11 @@ Diagnosis diagnose(const Facts& facts) {
         !facts.clock_error.empty())
         out.skipped.emplace_back("the members");
     if (!facts.has_ready_api) out.skipped.emplace_back(kApiChecks);
+    const auto add_host_change = [&](bool is_error) {
+        checks.add(is_error, Check::kHostChange, "",
+                   facts.host_change->command + " has not finished on this host",
+                   facts.host_change->cure());
+    };
     if (facts.on_etcd) {
         checks.add(Checks::kWarning, Check::kOnEtcd, "the cluster",
                    "This node still serves from etcd",
@@ -363,9 +370,12 @@ Diagnosis diagnose(const Facts& facts) {
         checks.add(Checks::kError, Check::kHost, "", facts.host_error,
                    "Correct that, or run coxctl doctor on another control-plane node. For a local "
                    "cluster, run coxctl cluster status.");
-    } else if (!facts.successor.empty()) {
+    } else if (facts.host_change && facts.host_change->has_incomplete_files()) {
+        add_host_change(Checks::kError);
+    } else if (facts.successor) {
         checks.add(Checks::kError, Check::kReplaced, "",
-                   "This node has stopped serving: " + facts.successor, kReplacedCure);
+                   "This node has stopped serving: " + facts.successor->text(),
+                   facts.successor->cure());
     } else if (!facts.clock_error.empty()) {
         checks.add(Checks::kError, Check::kWrongClock, "",
                    "Members' certificates are invalid here, because " + facts.clock_error,
@@ -383,6 +393,7 @@ Diagnosis diagnose(const Facts& facts) {
     } else {
         MemberChecks{checks}.run();
         diagnose_api(checks);
+        if (facts.host_change) add_host_change(Checks::kWarning);
     }
     std::ranges::stable_partition(out.findings, &Finding::is_error);
     return out;

@@ -45,6 +45,12 @@ struct HostChecks : Checks {
     void check_member(const MemberFacts& m) {
         const std::string& name = m.name;
         add_conditions(name, *m.process);
+        if (m.is_up() && m.process->keyring && std::ranges::any_of(facts.members, [&](auto& other) {
+                return other.process && other.process->keyring &&
+                       other.process->keyring->serial > m.process->keyring->serial;
+            }))
+            add(kWarning, Check::kKeys, name, name + " has not applied the latest revocation",
+                "That takes a few seconds. If it lasts, run journalctl -u coxswain -g keys there.");
         if (m.report.failed(base::Code::kPermissionDenied))
             add(kError, Check::kKeys, name, name + " has another cluster.key than this node",
                 m.is_up()

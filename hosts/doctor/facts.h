@@ -6,6 +6,8 @@
 
 #include "client/diagnostics/status_json.h"
 #include "hosts/agent/server_probe.h"
+#include "hosts/node/host_record.h"
+#include "hosts/node/lineage.h"
 #include "hosts/node/node_call.h"
 #include "net/call_failure.h"
 
@@ -150,11 +152,12 @@ BOOST_DESCRIBE_STRUCT(Records, (), (rollout, unfinished, issuers))
 struct Facts {
     std::vector<std::string> worker_problems;  // of this host, unless its Node reports them
     bool is_only_worker = false;               // then nothing else is known
+    std::optional<HostRecord> host_change;     // an unfinished one
 
     // Each of these six makes the rest meaningless.
     std::string host_error;    // why this host is no control-plane node
     bool on_etcd = false;      // it is in a migration
-    std::string successor;     // Epoch::text() of the cluster that has replaced its own
+    Fact<Epoch> successor;     // what has replaced its cluster
     std::string clock_error;   // how the voters outvote its clock, if TLS fails
     std::string lost_address;  // its registered address, if it no longer has that
     std::string live_cluster;  // an address that serves with a quorum, although none is seen here

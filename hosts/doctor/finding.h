@@ -12,11 +12,11 @@ namespace tools {
 enum class Check : std::uint8_t {
     kAddon, kAddress, kAdministrators, kAlarm, kApiServer, kApiService, kBackend, kBackup, kBehind,
     kBoot, kCertificate, kClock, kCluster, kCondition, kConfig, kControllers, kCutOff, kData, kDisk,
-    kEdited, kEndpoint, kHash, kHost, kIsolated, kIssuer, kKeys, kKubelet, kLag, kLink, kLoss,
-    kMember, kMemory, kNodes, kOnEtcd, kPermissions, kProcess, kQuarantine, kQuorum, kQuota,
-    kRedundancy, kReload, kRemoved, kRepair, kReplaced, kRestore, kRollout, kScheduler, kSettings,
-    kTokens, kTrial, kUnchecked, kUncheckedMember, kUncheckedRole, kUpload, kVersion, kVip, kVrrp,
-    kWebhook, kWorker, kWrongClock,
+    kEdited, kEndpoint, kHash, kHost, kHostChange, kIsolated, kIssuer, kKeys, kKubelet, kLag, kLink,
+    kLoss, kMember, kMemory, kNodes, kOnEtcd, kPermissions, kProcess, kQuarantine, kQuorum,
+    kQuota, kRedundancy, kReload, kRemoved, kRepair, kReplaced, kRestore, kRollout, kScheduler,
+    kSettings, kTokens, kTrial, kUnchecked, kUncheckedMember, kUncheckedRole, kUpload, kVersion,
+    kVip, kVrrp, kWebhook, kWorker, kWrongClock,
 };
 // clang-format on
 
@@ -60,6 +60,7 @@ inline constexpr CheckRule kCheckRules[] = {
     {Check::kEndpoint, "endpoint"},
     {Check::kHash, "hash", Gate::kForbidsRestarts},
     {Check::kHost, "host"},
+    {Check::kHostChange, "rollout"},
     {Check::kIsolated, "isolated", Gate::kMemberDown},
     {Check::kIssuer, "issuer"},
     {Check::kKeys, "keys"},

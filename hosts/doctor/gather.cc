@@ -381,8 +381,12 @@ class Gatherer {
 Facts gather_facts(const MasterHost& host, const DoctorOptions& options) {
     const Spec settings = host.settings().value_or(Spec());
     if (settings.contains("migration-etcd-server")) return {.on_etcd = true};
-    if (const auto epoch = replaced_by(host.data_dir())) return {.successor = epoch->text()};
-    return Gatherer(host, options).run(host.config().value_or(Config()));
+    const auto successor = replaced_by(host.data_dir());
+    Facts facts =
+        successor ? Facts() : Gatherer(host, options).run(host.config().value_or(Config()));
+    if (successor) facts.successor = *successor;
+    facts.host_change = read_host_record(host.files().directory());
+    return facts;
 }
 
 }  // namespace tools

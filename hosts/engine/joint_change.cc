@@ -12,6 +12,8 @@ class JointOperation final : public RollingChange {
         : RollingChange(host), change_(change), options_(options) {
         // Keys can also be changed while a migration serves from etcd.
         ignored_checks_ = {Check::kOnEtcd, Check::kUncheckedRole};
+        if (change.is_repair)
+            ignored_checks_.insert({Check::kAddress, Check::kCluster, Check::kWrongClock});
     }
 
   private:

@@ -13,6 +13,7 @@ struct JointChange {
     // What `coxctl rollout resume` needs. None for a single transaction, which needs no record.
     std::optional<std::vector<std::string>> record;
     bool restarts_members = false;  // then it ends with the health gate
+    bool is_repair = false;         // it may be the cure of a fault that forbids other operations
     // Checks the preconditions, and returns the lines of --dry-run. It runs with the lock held, so
     // read the cluster's state here: another operation may have run since the command began.
     std::function<base::Result<std::string>()> plan;

@@ -29,6 +29,12 @@ std::string epoch_key(const std::string& cluster_key) {
     return base::sha256(std::string("coxswain epoch") + '\0' + cluster_key);
 }
 
+base::Result<Epoch> with_seal(Epoch epoch, const std::string& cluster_key) {
+    TRY(const std::string sealed, base::seal(epoch_key(cluster_key), json_of(epoch)));
+    epoch.seal = base::base64_encode(sealed);
+    return epoch;
+}
+
 base::Result<Epoch> open_epoch(const Epoch& claimed, const std::string& cluster_key) {
     TRY(const std::string sealed, base::base64_decode(claimed.seal));
     TRY(const std::string text, base::unseal(epoch_key(cluster_key), sealed));
@@ -38,10 +44,17 @@ base::Result<Epoch> open_epoch(const Epoch& claimed, const std::string& cluster_
 }  // namespace
 
 std::string Epoch::text() const {
+    return fmt::format("{} on {} ({}) has replaced {} at {:%Y-%m-%dT%H:%M:%SZ}", command, node,
+                       client_url,
+                       revision > 0 ? "the data that this node has"
+                                    : "this node's cluster with the cluster " + cluster,
+                       fmt::gmtime(std::time_t{time}));
+}
+
+std::string Epoch::cure() const {
     return fmt::format(
-        "{} on {} ({}) has replaced this node's cluster with the cluster {} at "
-        "{:%Y-%m-%dT%H:%M:%SZ}",
-        command, node, client_url, cluster, fmt::gmtime(std::time_t{time}));
+        "Run coxctl leave --force here, which first saves this node's data, and join {}.",
+        revision > 0 ? "it again with coxctl token create --replace NAME" : "the new cluster");
 }
 
 base::Result<Lineage> Lineage::decode(std::string_view text) {
@@ -56,14 +69,20 @@ base::Status Lineage::extend(Epoch next, const std::string& cluster_key, bool is
         epochs.clear();
         next.former_members.clear();
     }
-    TRY(const std::string sealed, base::seal(epoch_key(cluster_key), json_of(next)));
-    next.seal = base::base64_encode(sealed);
-    epochs.push_back(std::move(next));
+    TRY(Epoch sealed, with_seal(std::move(next), cluster_key));
+    epochs.push_back(std::move(sealed));
     if (epochs.size() > kMaxEpochs) epochs.erase(epochs.begin());
+    restore = {};
+    return {};
+}
+
+base::Status Lineage::note_restore(Epoch next, const std::string& cluster_key) {
+    TRY(restore, with_seal(std::move(next), cluster_key));
     return {};
 }
 
 std::optional<Epoch> Lineage::successor_in(const Lineage& other, std::uint64_t cluster,
+                                           std::int64_t revision,
                                            const std::string& cluster_key) const {
     const Epoch own = epochs.empty() ? Epoch() : epochs.back();
     for (auto claimed = other.epochs.rbegin(); claimed != other.epochs.rend(); ++claimed) {
@@ -73,6 +92,10 @@ std::optional<Epoch> Lineage::successor_in(const Lineage& other, std::uint64_t c
             std::tie(epoch->number, epoch->cluster) > std::tie(own.number, own.cluster))
             return *epoch;
     }
+    const auto restored = open_epoch(other.restore, cluster_key);
+    if (restored && restored->cluster == fmt::format("{:x}", cluster) &&
+        restored->revision > revision)
+        return *restored;
     return std::nullopt;
 }
 
@@ -97,7 +120,7 @@ base::Status check_not_replaced(const std::string& data_dir) {
     if (!successor) return {};
     return base::Error(
         base::Code::kFailedPrecondition,
-        fmt::format("{}, so this node no longer serves. {}", successor->text(), kReplacedCure),
+        fmt::format("{}, so this node no longer serves. {}", successor->text(), successor->cure()),
         std::make_shared<MemberRemoved>());
 }
 

@@ -1,10 +1,13 @@
 #pragma once
 // Lineage: the recoveries, restores and promotions that have led to a cluster. Each of them adds an
 // epoch to the data that it creates, so the lineage is in every member and every snapshot of that
-// cluster, and never changes afterwards. The cluster that `coxctl init` creates has none.
+// cluster. The cluster that `coxctl init` creates has none. Of two clusters that have the same
+// cluster.key and the same family, the one with the later epoch has replaced the other.
 //
-// Of two clusters that have the same cluster.key and the same family, the one with the later epoch
-// has replaced the other. Pure, except for the functions that take a directory, which block.
+// A restore in place keeps the cluster, so its epoch is ordered by revision. It is written once all
+// members have the restored data, because the restore can be abandoned until then.
+//
+// Pure, except for the functions that take a directory, which block.
 
 #include <cstdint>
 #include <optional>
@@ -30,17 +33,22 @@ struct Epoch {
     std::string client_url;                   // of that node
     std::int64_t time = 0;                    // Unix time on that node
     std::vector<std::string> former_members;  // the client URLs of the cluster that it replaces
+    // Only of a restore in place: the data from before it has lower revisions.
+    std::int64_t revision = 0;
     std::string seal;  // all of the above, sealed with cluster.key, in base64
 
     // A clause that says what has replaced a node's cluster.
     std::string text() const;
+    // The sentence that says what to do on that node.
+    std::string cure() const;
 };
 BOOST_DESCRIBE_STRUCT(Epoch, (),
                       (number, cluster, family, command, node, client_url, time, former_members,
-                       seal))
+                       revision, seal))
 
 struct Lineage {
     std::vector<Epoch> epochs;  // the latest last
+    Epoch restore;              // the cluster's latest restore in place, if it has a seal
 
     // An empty text is an empty lineage. DataLoss if it is malformed.
     static base::Result<Lineage> decode(std::string_view text);
@@ -49,12 +57,15 @@ struct Lineage {
     // it begins a family of its own instead, which replaces no cluster.
     base::Status extend(Epoch next, const std::string& cluster_key, bool is_drill);
 
-    // The latest epoch of `other` that replaces the cluster with this lineage and that ID. Only
-    // an epoch that is sealed with `cluster_key` counts.
+    // Seals `next` as `restore`.
+    base::Status note_restore(Epoch next, const std::string& cluster_key);
+
+    // The latest epoch of `other` that replaces data with this lineage, that cluster ID and that
+    // revision. Only an epoch that is sealed with `cluster_key` counts.
     std::optional<Epoch> successor_in(const Lineage& other, std::uint64_t cluster,
-                                      const std::string& cluster_key) const;
+                                      std::int64_t revision, const std::string& cluster_key) const;
 };
-BOOST_DESCRIBE_STRUCT(Lineage, (), (epochs))
+BOOST_DESCRIBE_STRUCT(Lineage, (), (epochs, restore))
 
 // Records in a member's data directory that `successor` has replaced its cluster.
 base::Status mark_replaced(const std::string& data_dir, std::uint64_t cluster,
@@ -63,8 +74,5 @@ base::Status mark_replaced(const std::string& data_dir, std::uint64_t cluster,
 std::optional<Epoch> replaced_by(const std::string& data_dir);
 // FailedPrecondition with the cure if there is one. Its detail is a MemberRemoved.
 base::Status check_not_replaced(const std::string& data_dir);
-
-inline constexpr const char* kReplacedCure =
-    "Run coxctl leave --force here, which first saves this node's data, and join the new cluster.";
 
 }  // namespace tools

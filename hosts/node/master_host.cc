@@ -19,6 +19,7 @@
 #include "hosts/settings/convergence.h"
 #include "hosts/settings/trial.h"
 #include "kvstore/admin/known_peers.h"
+#include "hosts/node/host_record.h"
 
 namespace tools {
 
@@ -344,6 +345,7 @@ base::Status MasterHost::forget() const {
         fs::remove(files_.path(name), ec);
         if (ec) return base::unavailable("remove " + files_.path(name) + ": " + ec.message());
     }
+    TRY_VOID(remove_host_record(options_.directory));
     // Others' files stay.
     (void)::rmdir(options_.state.c_str());
     (void)::rmdir(options_.directory.c_str());
@@ -352,6 +354,14 @@ base::Status MasterHost::forget() const {
 
 base::Status MasterHost::forget(const std::string& directory) {
     return MasterHost({.directory = directory, .state = directory + "/state"}).forget();
+}
+
+base::Status MasterHost::discard(const std::string& directory, const std::string& state) {
+    const MasterHost host({.directory = directory, .state = state});
+    for (const fs::path& entry : data_entries(host.data_dir()))
+        TRY_VOID(remove_tree(entry));
+    (void)::rmdir(host.data_dir().c_str());
+    return host.forget();
 }
 
 base::Result<MasterHost> MasterHost::open_for_removal(const std::string& directory) {
@@ -375,12 +385,9 @@ base::Status MasterHost::remove() const {
     if (has_systemd())
         for (const auto& file : {unit_file(), drop_in_file(), unit_file() + ".d"})
             fs::remove(file, ec);
-    for (const fs::path& entry : data_entries(data_dir()))
-        TRY_VOID(remove_tree(entry));
-    fs::remove(data_dir(), ec);
     fs::remove(daemon().log(), ec);
     fs::remove(options_.state + "/pid", ec);
-    return forget();
+    return discard(options_.directory, options_.state);
 }
 
 }  // namespace tools

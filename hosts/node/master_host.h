@@ -134,6 +134,8 @@ class MasterHost {
     // Removes what is in the directory, of a master that never started.
     base::Status forget() const;
     static base::Status forget(const std::string& directory);
+    // The same with its data.
+    static base::Status discard(const std::string& directory, const std::string& state);
     // The last lines of the server's log.
     base::Result<std::string> recent_log() const;
     // What start() would do, for people.

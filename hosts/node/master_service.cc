@@ -12,6 +12,7 @@
 #include "base/file.h"
 #include "base/program.h"
 #include "hosts/node/config_check.h"
+#include "hosts/node/host_record.h"
 #include "hosts/node/lineage.h"
 #include "hosts/node/master_host.h"
 #include "hosts/node/systemd_unit.h"
@@ -204,6 +205,11 @@ base::Status MasterHost::set_vip_service(bool is_wanted) const {
 
 base::Status MasterHost::start() const {
     TRY_VOID(check_not_replaced(data_dir()));
+    // Without its data, it would found an empty cluster.
+    if (const auto record = read_host_record(options_.directory);
+        record && record->has_incomplete_files())
+        return base::Error(base::Code::kFailedPrecondition,
+                           record->command + " has not finished on this host. " + record->cure());
     TRY_VOID(start_server());
     TRY(const Config values, config());
     return set_vip_service(serves_api() && !values.store.vip.empty());

@@ -3,6 +3,7 @@ sources += files(
   'cluster_lock.cc',
   'config_check.cc',
   'host_api.cc',
+  'host_record.cc',
   'host_store.cc',
   'join_options.cc',
   'lineage.cc',

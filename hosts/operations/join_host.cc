@@ -17,6 +17,8 @@
 #include "hosts/operations/standby.h"
 #include "hosts/balancer/vip.h"
 #include "kvstore/errors.h"
+#include "hosts/engine/host_change.h"
+#include "hosts/node/host_record.h"
 
 namespace tools {
 
@@ -117,13 +119,13 @@ bool may_be_added_later(const base::Error& error) {
            kvstore::errors::is(error, kvstore::errors::unhealthy());
 }
 
-// Makes room for this host in the store, in the place of the one that it replaces. Answers the
-// member's id.
-base::Result<std::uint64_t> add_member(const MasterHost& host, const JoinOptions& options,
-                                       const Target& store) {
+// Makes room for this host in the store, in the place of the one that it replaces. With `repeats`,
+// an interrupted run may have removed that one.
+base::Status add_member(const MasterHost& host, const JoinOptions& options, const Target& store,
+                        bool repeats) {
     TRY(const auto list, current_members(store));
-    if (!options.replaces.empty()) {
-        const auto* old = list.find(&ClusterNode::name, options.replaces);
+    const auto* old = list.find(&ClusterNode::name, options.replaces);
+    if (!options.replaces.empty() && (old != nullptr || !repeats)) {
         if (old == nullptr)
             return base::invalid_argument("--replace " + options.replaces +
                                           ": the cluster has no such member");
@@ -136,7 +138,7 @@ base::Result<std::uint64_t> add_member(const MasterHost& host, const JoinOptions
         TRY_VOID(remove_member(store, old->id));
         say("removed {} from the cluster", options.replaces);
     } else if (const auto* other = list.find(&ClusterNode::name, host.name())) {
-        if (other->peer_url == host.peer_url()) return other->id;
+        if (other->peer_url == host.peer_url()) return {};
         return base::Error(base::Code::kFailedPrecondition,
                            fmt::format("the cluster already has a member named {0}; choose another "
                                        "--name, or replace that member with --replace {0}",
@@ -148,11 +150,11 @@ base::Result<std::uint64_t> add_member(const MasterHost& host, const JoinOptions
     const auto until = std::chrono::steady_clock::now() + kReadyTimeout;
     for (;;) {
         const auto added = store.call(request);
-        if (added) return added->member().id();
+        if (added) return {};
         // A call that was answered too late may have been carried out.
         if (kvstore::errors::is(added.error(), kvstore::errors::peer_url_exists())) {
             TRY(const auto now, current_members(store));
-            if (const auto* own = now.find(&ClusterNode::peer_url, host.peer_url())) return own->id;
+            if (now.find(&ClusterNode::peer_url, host.peer_url()) != nullptr) return {};
         }
         const bool is_full =
             kvstore::errors::is(added.error(), kvstore::errors::too_many_learners());
@@ -178,17 +180,18 @@ base::Result<std::unique_ptr<ClusterLock>> lock_for_join(const MasterHost& host,
         if (lock || std::chrono::steady_clock::now() > deadline) return lock;
         if (lock.error().code == base::Code::kResourceExhausted) return {nullptr};
         if (lock.error().code != base::Code::kAborted) return lock;
-        say("{}. If you interrupt this join, run coxctl leave --force here", lock.error().message);
+        say("{}", lock.error().message);
     }
 }
 
 // To the cluster: by its name, and with a vote unless it is a standby.
-base::Status wait_until_known(const MasterHost& host, const Target& store, std::uint64_t id) {
+base::Status wait_until_known(const MasterHost& host) {
+    TRY(const Target store, host_target(host, host.known_voters()));
     const bool standby = host.is_standby();
     const auto until = std::chrono::steady_clock::now() + kReadyTimeout;
     for (;;) {
         const auto list = current_members(store);
-        const ClusterNode* own = list ? list->find(&ClusterNode::id, id) : nullptr;
+        const ClusterNode* own = list ? list->find(&ClusterNode::peer_url, host.peer_url()) : nullptr;
         if (own != nullptr && (standby || !own->is_learner) && own->name == host.name()) return {};
         // It returns the end of the log.
         if (!has_systemd() && !host.runs()) return host.wait_ready(base::Millis(0));
@@ -211,44 +214,60 @@ void describe(const MasterHost& host, const JoinOptions& options, const std::str
         options.replaces.empty() ? "" : ", replacing " + options.replaces, host.describe_start());
 }
 
-}  // namespace
-
-base::Status join_host(const JoinOptions& options) {
-    TRY(const std::string api, api_url_of(options));
-    HostOptions wanted = options.host;
-    wanted.role = options.role;
-    TRY(MasterHost host, MasterHost::plan(std::move(wanted), {}, api));
-    TRY(const ApiEndpoint verified, verify_cluster(options));
-    const std::string& authority = verified.tls.ca.pem;
-    say("{} at {} {} the cluster at {}", host.name(), host.address(),
-        host.is_standby() ? "is becoming a standby of" : "is joining", api);
-    if (options.dry_run) return describe(host, options, api), base::Status();
+// Writes this host's files, and adds its member. Returns the cluster's lock.
+base::Result<std::unique_ptr<ClusterLock>> enter_cluster(MasterHost& host,
+                                                         const JoinOptions& options,
+                                                         const ApiEndpoint& api, bool repeats) {
     TRY(const net::CertificateRequest own, own_request(host));
-    TRY(const hosts::JoinAnswer answer, ask(host, api, options.token, authority, own));
-    auto done = write_files(host, answer, own.key);
+    TRY(const hosts::JoinAnswer answer, ask(host, api.url, options.token, api.tls.ca.pem, own));
+    TRY_VOID(write_files(host, answer, own.key));
     // Before the member is added: the cluster's settings may name files that this host lacks.
-    if (done) done = check_config(host.config_file());
-    if (done && options.check) done = options.check(host, {api, host.api_tls()});
-    if (!done) return (void)host.forget(), done;
+    TRY_VOID(check_config(host.config_file()));
+    if (options.check) TRY_VOID(options.check(host, {api.url, host.api_tls()}));
     TRY(const Target store, host_target(host, answer.stores));
     auto lock = lock_for_join(host, store);
     // The keys may have been revoked meanwhile.
     const auto keys = lock ? stored_keyring(host, answer.stores, store.timeout) : lock.error();
-    const auto id = keys ? add_member(host, options, store)
-                         : keys.error().with_context(
-                               "this host has not joined (after coxctl revoke, use a new token)");
-    if (!id) {
-        lock = nullptr;  // while this host has its certificates
-        return (void)host.forget(), id.error();
-    }
-    TRY_VOID(host.start());
-    TRY_VOID(wait_until_known(host, store, *id));
-    // As its files have it now, which tell where the masters are.
-    TRY(const MasterHost made, MasterHost::open(host.files().directory()));
-    TRY_VOID(made.is_standby() ? wait_until_it_follows(made, kReadyTimeout)
-                             : made.wait_ready(kReadyTimeout));
-    ::unlink(host.files().path(kJoining).c_str());
-    return {};
+    if (!keys)
+        return keys.error().with_context(
+            "this host has not joined (after coxctl revoke, use a new token)");
+    TRY_VOID(add_member(host, options, store, repeats));
+    return lock;
+}
+
+}  // namespace
+
+base::Result<std::optional<MasterHost>> join_host(const JoinOptions& options) {
+    TRY(const std::string url, api_url_of(options));
+    HostOptions wanted = options.host;
+    wanted.role = options.role;
+    const bool is_standby = options.role == NodeRole::kStandby;
+    const bool repeats = read_host_record(wanted.directory).has_value();
+    ApiEndpoint api;
+    std::unique_ptr<ClusterLock> lock;
+    // Not the token, which may have expired since an interrupted run.
+    HostChange change{is_standby ? "coxctl standby" : "coxctl join",
+                      fmt::format("{} {} {} {}", options.ca_hash, wanted.name, wanted.address,
+                                  int(options.role))};
+    change.plan = [&]() -> base::Result<MasterHost> {
+        TRY(const MasterHost host, MasterHost::plan(wanted, {}, url));
+        TRY(api, verify_cluster(options));
+        say("{} at {} {} the cluster at {}", host.name(), host.address(),
+            is_standby ? "is becoming a standby of" : "is joining", url);
+        if (options.dry_run) describe(host, options, url);
+        return host;
+    };
+    change.prepare = [&](MasterHost& host) -> base::Status {
+        TRY(lock, enter_cluster(host, options, api, repeats));
+        return {};
+    };
+    change.finish = [&](const MasterHost& host, bool /*resumes*/) -> base::Status {
+        TRY_VOID(host.start());
+        TRY_VOID(wait_until_known(host));
+        return is_standby ? wait_until_it_follows(host, kReadyTimeout)
+                          : host.wait_ready(kReadyTimeout);
+    };
+    return run_host_change(wanted.directory, change, options.dry_run);
 }
 
 }  // namespace tools

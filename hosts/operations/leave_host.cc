@@ -6,6 +6,7 @@
 
 #include "base/file.h"
 #include "hosts/doctor/doctor.h"
+#include "hosts/engine/host_change.h"
 #include "hosts/engine/joint_change.h"
 #include "hosts/node/host_store.h"
 #include "hosts/node/lineage.h"
@@ -44,12 +45,16 @@ base::Result<std::uint64_t> member_to_remove(const MasterHost& host, const Leave
         if (options.deletes_cluster) return 0;
         return only_node_error();
     }
-    if (list->find(&ClusterNode::is_arbiter, true) != nullptr &&
-        std::ranges::none_of(list->nodes, [&](auto& n) { return &n != own && n.serves_api(); }))
-        return base::Error(base::Code::kFailedPrecondition,
-                           "only an arbiter would remain, and it serves no API; add another "
-                           "control-plane node, or run coxctl leave on the arbiter first");
+    TRY_VOID(check_api_remains(*list, {own->id}));
     return own->id;
+}
+
+// As after an interrupted run, or `coxctl member remove`.
+bool was_removed(const MasterHost& host) {
+    const auto others = host_target(host, host.known_voters());
+    const auto list = others ? current_members(*others) : others.error();
+    return list && list->find(&ClusterNode::name, host.name()) == nullptr &&
+           list->find(&ClusterNode::peer_url, host.peer_url()) == nullptr;
 }
 
 // By its own member's list, or else by the last one that the member saved. A host that has not
@@ -123,7 +128,11 @@ void list_remains(const MasterHost& host) {
 base::Result<bool> leave_cluster(const MasterHost& host, const LeaveOptions& options) {
     std::uint64_t id = 0;
     // Before the lock, whose error would not mention --force.
-    TRY_VOID(member_to_remove(host, options));
+    if (const auto member = member_to_remove(host, options); !member) {
+        if (!was_removed(host)) return member.error();
+        TRY_VOID(options.before());
+        return false;
+    }
     JointChange change{"coxctl leave"};
     change.plan = [&]() -> base::Result<std::string> {
         TRY(id, member_to_remove(host, options));
@@ -145,7 +154,21 @@ base::Result<bool> leave_cluster(const MasterHost& host, const LeaveOptions& opt
 
 }  // namespace
 
+base::Status check_api_remains(const Membership& members, const std::vector<std::uint64_t>& ids) {
+    bool has_arbiter = false, has_api = false;
+    for (const ClusterNode& node : members.nodes) {
+        if (std::ranges::count(ids, node.id) > 0) continue;
+        has_arbiter = has_arbiter || node.is_arbiter;
+        has_api = has_api || node.serves_api();
+    }
+    if (has_api || !has_arbiter) return {};
+    return base::Error(base::Code::kFailedPrecondition,
+                       "only an arbiter would remain, and it serves no API; add another "
+                       "control-plane node, or run coxctl leave on the arbiter first");
+}
+
 base::Status leave_host(const MasterHost& host, const LeaveOptions& options) {
+    TRY(const auto lock, options.dry_run ? nullptr : lock_host(host.files().directory()));
     bool has_other_copy = false;
     if (options.force) {
         if (!options.deletes_cluster && is_only_voter(host)) {

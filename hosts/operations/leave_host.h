@@ -1,8 +1,11 @@
 #pragma once
 // The control plane's part of `coxctl leave`. Blocking; main thread.
 
+#include <cstdint>
 #include <functional>
+#include <vector>
 
+#include "hosts/node/host_store.h"
 #include "hosts/node/master_host.h"
 
 namespace tools {
@@ -19,5 +22,8 @@ struct LeaveOptions {
 // the other members have a quorum without it, it first saves a snapshot and cluster.key in the
 // state directory, and fails if it can keep neither that snapshot nor the data directory.
 base::Status leave_host(const MasterHost& host, const LeaveOptions& options);
+
+// FailedPrecondition if only an arbiter would vote once the members with those IDs are removed.
+base::Status check_api_remains(const Membership& members, const std::vector<std::uint64_t>& ids);
 
 }  // namespace tools

@@ -14,6 +14,7 @@
 #include "hosts/backup/snapshot_contents.h"
 #include "hosts/balancer/vip.h"
 #include "hosts/doctor/doctor.h"
+#include "hosts/engine/host_change.h"
 #include "hosts/engine/joint_change.h"
 #include "hosts/node/host_store.h"
 #include "hosts/node/lineage.h"
@@ -105,18 +106,25 @@ base::Status make_data(const MasterHost& host, const std::string& file, const st
     });
 }
 
-base::Status start_and_tell(const MasterHost& host, const RecoveryOptions& flags) {
+base::Status start_successor(const MasterHost& host, bool /*resumes*/) {
     TRY_VOID(host.start());
     TRY_VOID(host.wait_ready(kReadyTimeout));
     // The data may have the record of a restore into the old cluster.
     if (read_stored_spec(host).value_or(StoredSpec()).unfinished.contains(kRestoreCommand))
         (void)drop_record(host, kRestoreCommand);
-    say("ready: {}", host.api_url());
-    if (host.config().value_or(Config()).store.vip.empty())
+    return {};
+}
+
+base::Status run_recovery(HostChange change, const RecoveryOptions& flags) {
+    change.finish = start_successor;
+    TRY(const auto host, run_host_change(flags.host.directory, change, flags.dry_run));
+    if (!host) return {};
+    say("ready: {}", host->api_url());
+    if (host->config().value_or(Config()).store.vip.empty())
         say("update the load balancers with coxctl haproxy-config --from haproxy.cfg: now, so that "
             "they use no member of the old cluster, and again after the other nodes have joined");
     if (flags.masters < 2) return {};
-    TRY(const std::string line, make_join_line(host, flags.masters - 1, kTokenLife));
+    TRY(const std::string line, make_join_line(*host, flags.masters - 1, kTokenLife));
     say("within one hour, run this command on each of the {} other control-plane nodes (on a node "
         "of the old cluster, run coxctl leave --force first):",
         flags.masters - 1);
@@ -142,12 +150,16 @@ base::Status check_quorum_is_lost(const MasterHost& host, const std::set<std::st
                            "a healthy node, then run the printed command on the new host");
 }
 
+const char* recovery_command(const MasterHost& host) {
+    return host.is_standby() ? "coxctl standby promote" : "coxctl recover";
+}
+
 // The old files stay in place until the new ones are complete, so an interruption loses nothing.
 base::Status replace_data(const MasterHost& host, const kvstore::Salvaged& kept,
                           const std::set<std::string>& old_members) {
     TRY(const Succession succession,
         seal_epoch(host, kept.file,
-                   {.command = host.is_standby() ? "coxctl standby promote" : "coxctl recover",
+                   {.command = recovery_command(host),
                     .former_members = {old_members.begin(), old_members.end()}}));
     std::error_code ec;
     const fs::path data = fs::canonical(host.data_dir(), ec);
@@ -165,6 +177,68 @@ base::Status replace_data(const MasterHost& host, const kvstore::Salvaged& kept,
     say("{} cannot be moved, so only the snapshot keeps the old data", host.data_dir());
     return make_data(host, kept.file, host.data_dir(), succession);
 }
+
+base::Status plan_recovery(const MasterHost& host, const RecoveryOptions& flags) {
+    TRY_VOID(check_replaceable(host.data_dir()));
+    if (!flags.force) {
+        if (const auto successor = replaced_by(host.data_dir()))
+            return base::Error(base::Code::kFailedPrecondition,
+                               successor->text() +
+                                   ". Recover from a node of that cluster, or add "
+                                   "--force to replace it with this node's data");
+        TRY_VOID(check_quorum_is_lost(host, remembered_members(host)));
+        const Facts facts = gather_facts(host, {kQuorumTimeout, true});
+        if (const std::string hazard = recovery_hazard(facts, host.name()); !hazard.empty())
+            return base::Error(base::Code::kFailedPrecondition, hazard + ", or add --force");
+    }
+    if (flags.dry_run)
+        fmt::print(
+            "stop the control plane on this host, and save its data in {}\ncreate a cluster from "
+            "that data, with {} as its only member\n{}\n",
+            host.state(), host.name(), host.describe_start());
+    return {};
+}
+
+base::Status prepare_recovery(MasterHost& host, const RecoveryOptions& flags) {
+    const std::set<std::string> remembered = remembered_members(host);
+    const bool ran = host.runs();
+    TRY_VOID(host.stop());
+    auto kept = salvage_data(host, "recovered");
+    // The data may name more members than the host directory.
+    if (kept && !flags.force) {
+        std::set<std::string> others;
+        for (const auto& m : kept->members)
+            for (const auto& url : m.client_urls)
+                if (!m.learner && !remembered.contains(url)) others.insert(url);
+        if (const auto lost = check_quorum_is_lost(host, others); !lost) kept = lost.error();
+    }
+    if (kept && kept->lacks_entries && !flags.force)
+        kept = base::data_loss(
+            "this node has lost Raft log entries, and so may lack acknowledged writes. Recover "
+            "from another node, or add --force");
+    std::error_code ignored;
+    if (host.is_standby() && (kept ? !keyring_in(kept->file)
+                                   : !std::filesystem::exists(host.data_dir() + "/db", ignored)))
+        kept = base::Error(base::Code::kFailedPrecondition,
+                           "this standby has not received the cluster's data; restore a snapshot "
+                           "with coxctl restore");
+    if (kept) say("saved this node's data up to revision {} in {}", kept->revision, kept->file);
+    // After an interrupted run, only the host directory names them.
+    std::set<std::string> old_members = remembered;
+    for (const auto& m : kept ? kept->members : std::vector<kvstore::Member>())
+        if (m.name != host.name()) old_members.insert(m.client_urls.begin(), m.client_urls.end());
+    old_members.erase(host.client_url());
+    base::Status done = kept ? replace_data(host, *kept, old_members) : base::Status(kept.error());
+    if (!done) {
+        if (ran) (void)host.start();
+        return done.error().with_context(kept ? "recovery failed; correct this and run it again"
+                                              : "recovery failed and nothing was changed");
+    }
+    name_old_members(old_members);
+    return host.serves_api() ? base::Status() : host.become_server();
+}
+
+// --- restore
 
 // A restore drill must not take the VIP from the running cluster.
 base::Status check_vip_is_unused(const hosts::Keyring& keyring, std::uint16_t port) {
@@ -238,63 +312,14 @@ base::Status restore_data(const MasterHost& host, const std::string& snapshot) {
 }
 
 base::Status recover(const RecoveryOptions& flags) {
-    TRY(MasterHost host, MasterHost::open(flags.host.directory));
-    TRY_VOID(check_replaceable(host.data_dir()));
-    const std::set<std::string> remembered = remembered_members(host);
-    if (!flags.force) {
-        if (const auto successor = replaced_by(host.data_dir()))
-            return base::Error(base::Code::kFailedPrecondition,
-                               successor->text() +
-                                   ". Recover from a node of that cluster, or add "
-                                   "--force to replace it with this node's data");
-        TRY_VOID(check_quorum_is_lost(host, remembered));
-        const Facts facts = gather_facts(host, {kQuorumTimeout, true});
-        if (const std::string hazard = recovery_hazard(facts, host.name()); !hazard.empty())
-            return base::Error(base::Code::kFailedPrecondition, hazard + ", or add --force");
-    }
-    if (flags.dry_run) {
-        fmt::print(
-            "stop the control plane on this host, and save its data in {}\ncreate a cluster from "
-            "that data, with {} as its only member\n{}\n",
-            host.state(), host.name(), host.describe_start());
-        return {};
-    }
-    const bool ran = host.runs();
-    TRY_VOID(host.stop());
-    auto kept = salvage_data(host, "recovered");
-    // The data may name more members than the host directory.
-    if (kept && !flags.force) {
-        std::set<std::string> others;
-        for (const auto& m : kept->members)
-            for (const auto& url : m.client_urls)
-                if (!m.learner && !remembered.contains(url)) others.insert(url);
-        if (const auto lost = check_quorum_is_lost(host, others); !lost) kept = lost.error();
-    }
-    if (kept && kept->lacks_entries && !flags.force)
-        kept = base::data_loss(
-            "this node has lost Raft log entries, and so may lack acknowledged writes. Recover "
-            "from another node, or add --force");
-    std::error_code ignored;
-    if (host.is_standby() && (kept ? !keyring_in(kept->file)
-                                   : !std::filesystem::exists(host.data_dir() + "/db", ignored)))
-        kept = base::Error(base::Code::kFailedPrecondition,
-                           "this standby has not received the cluster's data; restore a snapshot "
-                           "with coxctl restore");
-    if (kept) say("saved this node's data up to revision {} in {}", kept->revision, kept->file);
-    // After an interrupted run, only the host directory names them.
-    std::set<std::string> old_members = remembered;
-    for (const auto& m : kept ? kept->members : std::vector<kvstore::Member>())
-        if (m.name != host.name()) old_members.insert(m.client_urls.begin(), m.client_urls.end());
-    old_members.erase(host.client_url());
-    base::Status done = kept ? replace_data(host, *kept, old_members) : base::Status(kept.error());
-    if (!done) {
-        if (ran) (void)host.start();
-        return done.error().with_context(kept ? "recovery failed; correct this and run it again"
-                                              : "recovery failed and nothing was changed");
-    }
-    name_old_members(old_members);
-    if (!host.serves_api()) TRY_VOID(host.become_server());
-    return start_and_tell(host, flags);
+    TRY(const MasterHost host, MasterHost::open(flags.host.directory));
+    HostChange change{recovery_command(host)};
+    change.plan = [&]() -> base::Result<MasterHost> {
+        TRY_VOID(plan_recovery(host, flags));
+        return host;
+    };
+    change.prepare = [&](MasterHost& planned) { return prepare_recovery(planned, flags); };
+    return run_recovery(change, flags);
 }
 
 base::Status promote(const RecoveryOptions& flags) {
@@ -311,24 +336,25 @@ base::Status restore(const RecoveryOptions& flags) {
     TRY(const std::string sealed, keyring_in(flags.file));
     auto keyring = hosts::open_keyring(sealed, key);
     if (!keyring) return keyring.error().with_context("--cluster-key");
-    TRY(const MasterHost host, MasterHost::plan(flags.host, keyring->settings, ""));
-    TRY_VOID(check_vip_is_unused(*keyring, flags.host.api_port));
-    if (flags.dry_run) {
+    TRY(const kvstore::SnapshotSummary summary, verify_snapshot(flags.file));
+    HostChange change{"coxctl restore", fmt::format("{} {}", summary.sha256, flags.is_drill)};
+    change.plan = [&]() -> base::Result<MasterHost> {
+        TRY(const MasterHost host, MasterHost::plan(flags.host, keyring->settings, ""));
+        TRY_VOID(check_vip_is_unused(*keyring, flags.host.api_port));
+        if (!flags.dry_run) return host;
         fmt::print("write {}\nrestore the data into {}\n{}\n", host.config_file(), host.data_dir(),
                    host.describe_start());
         TRY(const auto origin, kvstore::SnapshotOrigin::read(flags.file));
         if (!flags.is_drill && !origin.client_urls.empty())
             fmt::print("stop the old members at {} when they are reached, unless they serve now\n",
                        fmt::join(origin.client_urls, ", "));
-        return {};
-    }
-    auto written = host.write(*keyring, key, "");
-    if (written) written = restore_successor(host, flags);
-    if (!written) {
-        (void)host.forget();
-        return written;
-    }
-    return start_and_tell(host, flags);
+        return host;
+    };
+    change.prepare = [&](const MasterHost& host) -> base::Status {
+        TRY_VOID(host.write(*keyring, key, ""));
+        return restore_successor(host, flags);
+    };
+    return run_recovery(change, flags);
 }
 
 }  // namespace tools

@@ -10,6 +10,7 @@
 #include "hosts/engine/joint_change.h"
 #include "hosts/node/config_check.h"
 #include "hosts/node/host_store.h"
+#include "hosts/node/lineage.h"
 #include "hosts/settings/spec.h"
 #include "hosts/system/progress.h"
 #include "hosts/system/retry.h"
@@ -23,6 +24,31 @@ namespace json = boost::json;
 namespace pb = etcdserverpb;
 
 namespace {
+
+// More than the cluster writes until the commit, so no resourceVersion is used twice.
+constexpr std::int64_t kMargin = 100'000'000;
+
+// From now on, a member whose disk returns to the time before the restore stops.
+base::Status seal_restore(const MasterHost& host) {
+    TRY(const Target store, host_target(host));
+    pb::RangeRequest read;
+    read.set_key(kLineageKey);
+    TRY(const auto found, store.call(read));
+    TRY(Lineage lineage, Lineage::decode(found.kvs().empty() ? "" : found.kvs(0).value()));
+    TRY(const std::string key, host.files().cluster_key());
+    TRY_VOID(lineage.note_restore({.cluster = fmt::format("{:x}", found.header().cluster_id()),
+                                   .command = kRestoreCommand,
+                                   .node = host.name(),
+                                   .client_url = host.client_url(),
+                                   .time = std::time(nullptr),
+                                   .revision = found.header().revision() - kMargin / 2},
+                                  key));
+    pb::PutRequest put;
+    put.set_key(kLineageKey);
+    put.set_value(json_of(lineage));
+    TRY_VOID(store.call(put));
+    return {};
+}
 
 base::Result<api::Release> release_in(const hosts::Keyring& keyring) {
     TRY(const Spec spec, spec_from_lines(keyring.settings));
@@ -255,8 +281,6 @@ class InPlaceRestore {
         TRY(const Target store, host_target(host_));
         TRY(const json::object lasting, lasting_state(store));
         TRY(const auto status, store.call(pb::StatusRequest()));
-        // More than the cluster writes until the commit, so no resourceVersion is used twice.
-        constexpr std::int64_t kMargin = 100'000'000;
         json::object request = lasting;
         request["id"] = id_;
         request["sha256"] = summary.sha256;
@@ -303,6 +327,7 @@ class InPlaceRestore {
         if (!outcome)
             return outcome.error().with_context(
                 "the restore is incomplete; repair that member and run coxctl rollout resume");
+        TRY_VOID(retry_for(RollingChange::kMaxCheckTime, [this] { return seal_restore(host_); }));
         (void)std::remove(old_record().c_str());
         say("restored: all members are ready");
         return {};

@@ -26,6 +26,7 @@ UPGRADE = (
     f"'touch {SHARED}/$NODE_NAME.install; while [ -e {SHARED}/$NODE_NAME.install ]; do sleep 0.2; done'"
 )
 SERVER, ARBITER, STANDBY = "server", "arbiter", "standby"
+REPLACE_AFTER_RESTORE = "join it again with coxctl token create --replace NAME."
 clock_env: dict[str, str] = {}
 
 
@@ -264,6 +265,8 @@ def follow(finding: dict[str, str], here: LabHost) -> bool:
         successor = named[re.search(r" on (m\d) \(", finding["problem"])[1]]
         here.coxctl("leave", "--force")
         here.join(successor)
+    elif cure.endswith(REPLACE_AFTER_RESTORE):
+        replace(here, servers()[servers().index(here) - 1], "--replace", here.name)
     elif cure.startswith("Finish the upgrade"):
         here.interrupted("coxctl " + UPGRADE)
     elif cure.startswith(("Add a third control-plane node", "Add a control-plane node")):
@@ -294,6 +297,8 @@ def follow(finding: dict[str, str], here: LabHost) -> bool:
         node.boot()
         code, output = node.shell(node.start_command() if match[1] == "coxctl start" else match[1])
         print(f"# {node.name}: {match[1]}: exit code {code}", output.splitlines()[-2:] if code else "", flush=True)
+        if code != 0 and REPLACE_AFTER_RESTORE in output and node is not here:
+            replace(node, here, "--replace", node.name)
     else:
         return False
     return True

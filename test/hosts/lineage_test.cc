@@ -15,7 +15,7 @@ Lineage extended(Lineage lineage, const char* cluster, std::int64_t time, bool i
 }
 
 std::string successor_of(const Lineage& own, std::uint64_t cluster, const Lineage& other) {
-    return own.successor_in(other, cluster, kLineageTestKey).value_or(Epoch()).cluster;
+    return own.successor_in(other, cluster, 1, kLineageTestKey).value_or(Epoch()).cluster;
 }
 
 TEST(Lineage, ADescendantWinsWhateverItsClockSays) {
@@ -57,6 +57,16 @@ TEST(Lineage, OnlyWhatIsSealedWithTheOwnKeyCounts) {
     forged.epochs[0].number = 1000;
     EXPECT_EQ(successor_of(extended(second, "3", 200), 3, forged), "");
     EXPECT_FALSE(Lineage::decode("{\"epochs\": 1}"));
+}
+
+TEST(Lineage, ARestoreInPlaceReplacesOnlyEarlierDataOfItsOwnCluster) {
+    Lineage restored;
+    ASSERT_TRUE(restored.note_restore({.cluster = "1", .revision = 100}, kLineageTestKey));
+    EXPECT_TRUE(Lineage().successor_in(restored, 1, 99, kLineageTestKey));
+    EXPECT_FALSE(Lineage().successor_in(restored, 1, 100, kLineageTestKey));
+    EXPECT_FALSE(Lineage().successor_in(restored, 2, 99, kLineageTestKey));
+    EXPECT_FALSE(Lineage().successor_in(restored, 1, 99, std::string(32, 'x')));
+    EXPECT_EQ(successor_of(restored, 1, extended({}, "2", 100)), "2");
 }
 
 }  // namespace

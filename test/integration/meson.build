@@ -28,7 +28,7 @@ sanitized = ['command_line', 'simulate_inputs', 'simulate_model', 'top']
 # These start first, so that the run does not end with one of them alone.
 long_ones = ['lineage', 'clocks', 'worker_node', 'hosts', 'host_sequences', 'differential', 'etcd_auth', 'package', 'migration']
 foreach name : ['etcd_api', 'etcd_auth', 'member', 'removal', 'leadership', 'keep_alive', 'etcd_breadth', 'kubectl', 'apply', 'failover', 'command_line', 'breakage',
-    'doctor', 'conditions', 'balancer', 'balancer_programs', 'runbook', 'failure_detectors', 'slow_hosts', 'cluster_spec', 'host_sequences', 'restore_in_place', 'clocks', 'lineage', 'addresses', 'arbiter',
+    'doctor', 'conditions', 'balancer', 'balancer_programs', 'runbook', 'failure_detectors', 'slow_hosts', 'cluster_spec', 'host_sequences', 'restore_in_place', 'host_changes', 'clocks', 'lineage', 'addresses', 'arbiter',
     'damage', 'empty_disk', 'repair', 'full_disk', 'snapshot', 'import', 'health_metrics', 'etcdctl', 'etcd3', 'grpc_client', 'tls', 'history', 'contract', 'differential', 'others_faults',
     'service_account', 'serving', 'custom_resources', 'upstream_answers', 'controllers', 'stored_format', 'rights', 'security', 'authorization', 'answers', 'long_lists', 'webhooks', 'audit', 'pod_certificates', 'conversion', 'envtest', 'hosts', 'package', 'workloads', 'housekeeping', 'kubelet', 'node_joining', 'worker_node', 'aggregation', 'deletion', 'autoscaling', 'stages', 'scheduler', 'chaos',
     'role_isolation', 'crash', 'host_safety', 'responses', 'workers', 'docs', 'wire_nodes', 'top', 'monitoring', 'restart', 'shutdown', 'bursts', 'reload',

@@ -2,6 +2,7 @@
 """coxctl restore --in-place, on three control-plane nodes and a standby. With --long, also interruptions."""
 
 import json
+import os
 import re
 import shutil
 import signal
@@ -50,6 +51,10 @@ def bad_snapshots_change_nothing() -> None:
 def it_restores_objects_but_not_keys_and_can_be_undone() -> None:
     a.coxctl("secrets", "rotate")
     keys, before = a.coxctl("secrets", "export"), status()
+    for node in b, c:
+        node.send(signal.SIGSTOP)
+        shutil.copytree(node.state / "data", node.state / "data.old")
+        node.send(signal.SIGCONT)
     output = b.coxctl(*RESTORE, BACKUP, errors=True)
     secrets_are("before")
     equal((a.coxctl("secrets", "export"), status()["cluster"]), (keys, before["cluster"]))
@@ -60,6 +65,23 @@ def it_restores_objects_but_not_keys_and_can_be_undone() -> None:
     members = json.loads(a.coxctl("member", "list", "--output=json"))["members"]
     equal([m["name"] for m in members if m["learner"]], ["spare"])
     b.coxctl(*re.search(r"To return to it, run coxctl (.*)", output)[1].split())
+    secrets_are("after")
+
+
+def a_quorum_whose_disks_return_to_before_the_restore_stops() -> None:
+    for source, target in ("", ".new"), (".old", ""):
+        for node in b, c:
+            node.kill()
+            eventually("it has ended", lambda node=node: not os.path.exists(f"/proc/{node.pid()}/fd/0"))
+            (node.state / f"data{source}").rename(node.state / f"data{target}")
+    for process in [node.in_background("start") for node in (b, c)]:
+        contains(process.communicate()[0], "has replaced the data that this node has")
+    contains(b.findings()[0]["cure"], "coxctl token create --replace")
+    for node in b, c:
+        eventually("it stops", lambda node=node: not os.path.exists(f"/proc/{node.pid()}/fd/0"))
+        shutil.rmtree(node.state / "data")
+        (node.state / "data.new").rename(node.state / "data")
+        node.coxctl("start")
     secrets_are("after")
 
 
@@ -180,6 +202,7 @@ main(
     [
         bad_snapshots_change_nothing,
         it_restores_objects_but_not_keys_and_can_be_undone,
+        a_quorum_whose_disks_return_to_before_the_restore_stops,
         a_restored_member_with_an_empty_disk_is_repaired,
         doctor_names_a_member_that_waits_for_a_database,
         another_node_ends_a_restore_that_was_killed_before_its_commit,

@@ -28,6 +28,7 @@
 #include "hosts/balancer/vip.h"
 #include "hosts/worker/worker_host.h"
 #include "kvstore/admin/find_identity.h"
+#include "hosts/engine/host_change.h"
 
 namespace tools {
 
@@ -44,6 +45,7 @@ struct Flags {
     bool is_only_worker = false;
     bool is_arbiter = false;
     WorkerConfig worker;
+    bool has_planned_worker = false;
     // init
     std::vector<std::string> api_names;
     std::vector<std::string> settings;
@@ -106,11 +108,18 @@ base::Status plan_member_worker(const MasterHost& host, const Config& config,
     TRY(const ClusterProfile cluster, profile_of(config));
     TRY_VOID(check_worker_address(address_towards(host.api_url()).value_or(""), cluster));
     TRY(flags.worker, plan_worker(flags.worker, cluster, api, flags.join.replaces));
+    flags.has_planned_worker = true;
     return {};
 }
 
 base::Status add_member_worker(const MasterHost& host) {
     if (!flags.is_worker) return {};
+    // An interrupted run has prepared the control plane.
+    if (!flags.has_planned_worker) {
+        TRY(const Config config, host.config());
+        const ApiEndpoint api{host.api_url(), host.api_tls()};
+        TRY_VOID(plan_member_worker(host, config, &api));
+    }
     base::Status done = add_worker(flags.worker, host);
     if (!done && !has_worker(flags.host.directory))
         say("the control plane runs; to retry, run here what coxctl token create --worker prints");
@@ -169,23 +178,28 @@ base::Status write_first_host(const MasterHost& host, const hosts::Keyring& keyr
                           .advertise_peer = host.peer_url()});
 }
 
-// Makes the VIP, if there is one, the endpoint in kubeconfigs. Returns its URL, or "".
-base::Result<std::string> plan_vip(const MasterHost& host) {
+// Makes the VIP, if there is one, the endpoint in kubeconfigs.
+base::Status plan_vip(const MasterHost& host) {
     TRY(Config config, config_of_lines(flags.settings));
     const net::Endpoint vip{config.store.vip, flags.host.api_port};
-    if (vip.host.empty()) return "";
+    if (vip.host.empty()) return {};
     config.api.listen_api = net::Endpoint{listen_address(host.address()), vip.port}.to_string();
     TRY_VOID(check_vip(config));
-    const std::string url = "https://" + vip.to_string();
     TRY_VOID(check_vip_is_free(vip.host));
     flags.api_names.push_back(vip.to_string());
-    return url;
+    return {};
 }
 
-base::Status wait_for_vip(const MasterHost& host, const std::string& url) {
+base::Status start_first_host(const MasterHost& host) {
+    TRY_VOID(host.start());
+    TRY_VOID(host.wait_ready(kReadyTimeout));
+    TRY(const Config config, config_of_lines(flags.settings));
+    if (config.store.vip.empty()) return {};
     say("waiting for the VIP");
+    const net::Endpoint vip{config.store.vip, flags.host.api_port};
     const auto ready = retry_for(kReadyTimeout / 2, [&] {
-        return http_get(url + "/readyz", host.api_tls(), base::Millis(1000));
+        return http_get("https://" + vip.to_string() + "/readyz", host.api_tls(),
+                        base::Millis(1000));
     });
     if (ready) return {};
     for (const char* log : {"/haproxy/log", "/keepalived/log"})
@@ -230,48 +244,55 @@ base::Status complete_settings() {
     return {};
 }
 
+base::Result<MasterHost> plan_first_host(hosts::Keyring* keyring) {
+    TRY(const MasterHost host, MasterHost::plan(flags.host, flags.settings, ""));
+    TRY_VOID(plan_vip(host));
+    TRY(*keyring, first_keyring(host));
+    TRY(const Spec spec, spec_from_lines(keyring->settings));
+    TRY(const Config config, config_of(resolve_spec(spec, {})));
+    if (flags.is_worker) TRY_VOID(plan_member_worker(host, config, nullptr));
+    say("initializing the first control-plane node, {}, at {}", host.name(), host.address());
+    if (!flags.dry_run) return host;
+    if (!keyring->is_adopted) TRY_VOID(check_dry_run(host, *keyring));
+    fmt::print(
+        "generate CAs, certificates and keys in {}\n"
+        "write {}\n"
+        "store data in {}\n"
+        "{}\n",
+        host.files().directory(), host.config_file(), host.data_dir(), host.describe_start());
+    if (flags.is_worker) fmt::print("write {}, and start the worker\n", kWorkerConfig);
+    return host;
+}
+
 base::Status init() {
     TRY_VOID(read_worker_flags());
     TRY_VOID(complete_settings());
     for (const auto& name : flags.api_names)
         if (auto valid = hosts::parse_api_name(name); !valid)
             return valid.error().with_context("--api-address");
-    TRY(const MasterHost host, MasterHost::plan(flags.host, flags.settings, ""));
-    TRY(const std::string vip_url, plan_vip(host));
-    TRY(const hosts::Keyring keyring, first_keyring(host));
-    TRY(const Spec spec, spec_from_lines(keyring.settings));
-    TRY(const Config config, config_of(resolve_spec(spec, {})));
-    if (flags.is_worker) TRY_VOID(plan_member_worker(host, config, nullptr));
-    say("initializing the first control-plane node, {}, at {}", host.name(), host.address());
-    if (flags.dry_run) {
-        if (!keyring.is_adopted) TRY_VOID(check_dry_run(host, keyring));
-        fmt::print(
-            "generate CAs, certificates and keys in {}\n"
-            "write {}\n"
-            "store data in {}\n"
-            "{}\n",
-            host.files().directory(), host.config_file(), host.data_dir(), host.describe_start());
-        if (flags.is_worker) fmt::print("write {}, and start the worker\n", kWorkerConfig);
-        return {};
-    }
-    if (auto written = write_first_host(host, keyring); !written) {
-        (void)host.forget();
-        return written;
-    }
-    auto ready = host.start();
-    if (ready) ready = host.wait_ready(kReadyTimeout);
-    if (ready && !vip_url.empty()) ready = wait_for_vip(host, vip_url);
-    if (!ready) {
+    hosts::Keyring keyring;
+    HostChange change{kInitCommand,
+                      fmt::format("{} {} {} {} {}", flags.host.name, flags.host.address,
+                                  flags.snapshot, fmt::join(flags.api_names, ","),
+                                  fmt::join(flags.settings, "\n"))};
+    change.plan = [&] { return plan_first_host(&keyring); };
+    change.prepare = [&](const MasterHost& host) { return write_first_host(host, keyring); };
+    change.finish = [](const MasterHost& host, bool resumes) -> base::Status {
+        base::Status ready = start_first_host(host);
+        if (ready || resumes) return ready;
         (void)host.remove();
         return ready.error().with_context("init failed and was rolled back");
-    }
-    bind_administrators(host);
-    TRY_VOID(add_member_worker(host));
-    end_well(host);
+    };
+    TRY(const auto host, run_host_change(flags.host.directory, change, flags.dry_run));
+    if (!host) return {};
+    TRY_VOID(add_member_worker(*host));
+    end_well(*host);
     say("back up {} to another host: restoring a snapshot and its Secrets requires it. Do so again "
         "after coxctl revoke keys or revoke node",
-        host.files().path("cluster.key"));
-    return print_join_lines(host, spec.contains(kPodNetworkKey));
+        host->files().path("cluster.key"));
+    TRY(keyring, host->files().open_keyring());
+    TRY(const Spec spec, spec_from_lines(keyring.settings));
+    return print_join_lines(*host, spec.contains(kPodNetworkKey));
 }
 
 base::Status join() {
@@ -285,11 +306,10 @@ base::Status join() {
             TRY(const Config config, host.config());
             return plan_member_worker(host, config, &api);
         };
-    TRY_VOID(join_host(flags.join));
-    if (flags.dry_run) return {};
-    TRY(const MasterHost host, MasterHost::open(flags.host.directory));
-    TRY_VOID(add_member_worker(host));
-    end_well(host);
+    TRY(const auto host, join_host(flags.join));
+    if (!host) return {};
+    TRY_VOID(add_member_worker(*host));
+    end_well(*host);
     return {};
 }
 
@@ -321,6 +341,7 @@ base::Status wait_for_address(const MasterHost& host) {
 
 base::Status tell_ready(const MasterHost& host, bool with_worker) {
     TRY_VOID(host.wait_ready(kReadyTimeout));
+    TRY_VOID(conclude_host_change(host));
     if (with_worker) TRY_VOID(on_worker("start", start_worker));
     say_ready(host);
     return {};
@@ -341,8 +362,11 @@ base::Status start() {
                        flags.address);
         return fmt::print("{}\n", host.describe_start()), base::Status();
     }
-    if (moves) TRY_VOID(move(&host));
-    TRY_VOID(host.start());
+    {
+        TRY(const auto lock, lock_host(flags.host.directory));
+        if (moves) TRY_VOID(move(&host));
+        TRY_VOID(host.start());
+    }
     if (!flags.address.empty()) TRY_VOID(wait_for_address(host));
     return tell_ready(host, true);
 }

@@ -11,6 +11,9 @@
 #include "kvstore/errors.h"
 #include "tools/coxctl/store_client.h"
 #include "tools/coxctl/commands.h"
+#include "hosts/engine/joint_change.h"
+#include "hosts/operations/leave_host.h"
+#include "tools/coxctl/host_commands.h"
 
 namespace tools {
 
@@ -18,6 +21,16 @@ namespace pb = etcdserverpb;
 namespace json = boost::json;
 
 namespace {
+
+struct MemberFlags {
+    std::string member;
+    std::vector<std::string> urls;
+    bool is_learner = false;
+    std::vector<std::string> promoted, removed;
+    int wait_seconds = 0;
+    bool dry_run = false;
+    bool force = false;
+} member_flags;
 
 template <class Response>
 base::Status print_members(const Response& response) {
@@ -56,37 +69,78 @@ base::Result<std::uint64_t> find_member(const std::string& text) {
     return base::invalid_argument("no such member: " + text);
 }
 
-base::Status member_add(const std::vector<std::string>& urls, bool learner) {
-    pb::MemberAddRequest request;
-    for (const auto& url : urls)
-        request.add_peerurls(url);
-    request.set_islearner(learner);
-    TRY(auto response, call(request));
-    const std::string id = fmt::format("{:x}", response.member().id());
-    return print_result({{"id", id}, {"members", response.members_size()}},
-                        "member " + id + " added; start it with --join and this peer URL\n");
+base::Result<std::vector<std::uint64_t>> find_members(const std::vector<std::string>& texts) {
+    std::vector<std::uint64_t> out;
+    for (const std::string& text : texts) {
+        TRY(out.emplace_back(), find_member(text));
+    }
+    return out;
+}
+
+// `step` is the line of --dry-run, and `removed` are the members that `commit` removes. On a
+// control-plane node, it is an operation of the engine.
+base::Status change_members(const std::string& step, const std::vector<std::uint64_t>& removed,
+                            const std::function<base::Status()>& commit) {
+    TRY(const Target store, target());
+    JointChange change{.command = "coxctl member", .is_repair = true, .commit = commit};
+    change.plan = [&]() -> base::Result<std::string> {
+        if (!removed.empty() && !member_flags.force) {
+            TRY(const Membership members, known_members(store));
+            TRY_VOID(check_api_remains(members, removed));
+        }
+        return step + "\n";
+    };
+    if (targets_host() && separate_role(host_directory()).empty() && !member_flags.force) {
+        TRY(const MasterHost host, MasterHost::open(host_directory()));
+        return run_joint_change(host, change,
+                                {.dry_run = member_flags.dry_run, .runs_when_full = true});
+    }
+    TRY(const std::string text, change.plan());
+    return member_flags.dry_run ? (fmt::print("{}", text), base::Status()) : commit();
 }
 
 template <class Request>
-base::Status change(Request request, const std::string& text) {
-    TRY(const std::uint64_t id, find_member(text));
-    request.set_id(id);
-    TRY(auto response, call(request));
+base::Status call_and_list(const Request& request) {
+    TRY(const auto response, call(request));
     return print_members(response);
 }
 
-base::Status member_update(const std::string& text, const std::vector<std::string>& urls) {
+base::Status member_add() {
+    pb::MemberAddRequest request;
+    request.mutable_peerurls()->Add(member_flags.urls.begin(), member_flags.urls.end());
+    request.set_islearner(member_flags.is_learner);
+    const std::string step = fmt::format("add a {} at {}", request.islearner() ? "learner" : "voter",
+                                         fmt::join(member_flags.urls, ", "));
+    return change_members(step, {}, [&]() -> base::Status {
+        TRY(const auto response, call(request));
+        const std::string id = fmt::format("{:x}", response.member().id());
+        return print_result({{"id", id}, {"members", response.members_size()}},
+                            "member " + id + " added; start it with --join and this peer URL\n");
+    });
+}
+
+base::Status member_update() {
+    TRY(const std::uint64_t id, find_member(member_flags.member));
     pb::MemberUpdateRequest request;
-    for (const auto& url : urls)
-        request.add_peerurls(url);
-    return change(std::move(request), text);
+    request.set_id(id);
+    request.mutable_peerurls()->Add(member_flags.urls.begin(), member_flags.urls.end());
+    return change_members(
+        fmt::format("move member {:x} to {}", id, fmt::join(member_flags.urls, ", ")), {},
+        [&] { return call_and_list(request); });
+}
+
+base::Status member_remove() {
+    TRY(const std::uint64_t id, find_member(member_flags.member));
+    pb::MemberRemoveRequest request;
+    request.set_id(id);
+    return change_members(fmt::format("remove member {:x}", id), {id},
+                          [&] { return call_and_list(request); });
 }
 
 // Again where the leader failed meanwhile: it may have been done all the same.
-base::Status member_promote(const std::string& text) {
+base::Status promote_member(std::uint64_t id) {
     constexpr int kTries = 3;
     pb::MemberPromoteRequest request;
-    TRY(const std::uint64_t id, find_member(text));
     request.set_id(id);
     for (int tries = 1;; ++tries) {
         auto response = call(request);
@@ -100,61 +154,64 @@ base::Status member_promote(const std::string& text) {
     }
 }
 
+base::Status member_promote() {
+    TRY(const std::uint64_t id, find_member(member_flags.member));
+    return change_members(fmt::format("promote member {:x}", id), {},
+                          [&] { return promote_member(id); });
+}
+
 // Learners that have not caught up yet are waited for, `wait_seconds` at most.
-base::Status members_change(const std::vector<std::string>& promote,
-                            const std::vector<std::string>& remove, int wait_seconds) {
+base::Status members_change() {
+    TRY(const auto promoted, find_members(member_flags.promoted));
+    TRY(const auto removed, find_members(member_flags.removed));
     coxswainpb::MembersChangeRequest request;
-    for (const auto& text : promote) {
-        TRY(const std::uint64_t id, find_member(text));
-        request.add_promote(id);
-    }
-    for (const auto& text : remove) {
-        TRY(const std::uint64_t id, find_member(text));
-        request.add_remove(id);
-    }
-    TRY(const Target store, target());
-    TRY(const auto response, call_despite(kvstore::errors::learner_not_ready(),
-                                          std::chrono::seconds(wait_seconds), store, request));
-    return print_members(response);
+    request.mutable_promote()->Add(promoted.begin(), promoted.end());
+    request.mutable_remove()->Add(removed.begin(), removed.end());
+    const std::string step = fmt::format("promote [{:x}] and remove [{:x}]",
+                                         fmt::join(promoted, ", "), fmt::join(removed, ", "));
+    // A promoted learner may be the one that serves the API afterwards.
+    const auto lost = promoted.empty() ? removed : std::vector<std::uint64_t>();
+    return change_members(step, lost, [&]() -> base::Status {
+        TRY(const Target store, target());
+        TRY(const auto response,
+            call_despite(kvstore::errors::learner_not_ready(),
+                         std::chrono::seconds(member_flags.wait_seconds), store, request));
+        return print_members(response);
+    });
 }
 
 }  // namespace
 
 void add_member_commands(CLI::App& app) {
-    static std::string text;
-    static std::vector<std::string> urls;
-    static bool learner = false;
     auto* member = app.add_subcommand("member", "Manage the members of the datastore.");
     member->require_subcommand(1);
     store_command(*member, "list", "List the members.", member_list);
-    auto* add = store_command(*member, "add", "Add a member. Start it afterwards with --join.",
-                              [] { return member_add(urls, learner); });
-    add_list(add, "--peer-urls", urls, "Peer URLs of the new member.")->required();
-    add->add_flag("--learner", learner,
-                  "Add the member as a learner, which replicates data but does not vote until it "
-                  "is promoted.");
     const auto add_change = [member](const char* name, const char* help, base::Status (*run)()) {
         auto* command = store_command(*member, name, help, run);
-        command->add_option("member", text, "Name or hexadecimal ID of the member.")->required();
+        add_dry_run_flag(command, &member_flags.dry_run);
+        command->add_flag("--force", member_flags.force,
+                          "Proceed although another operation is running, or only an arbiter "
+                          "would remain.");
         return command;
     };
-    auto* update = add_change("update", "Change a member's peer URLs.",
-                              [] { return member_update(text, urls); });
-    add_list(update, "--peer-urls", urls, "New peer URLs of the member.")->required();
-    add_change("remove", "Remove a member.",
-               [] { return change(pb::MemberRemoveRequest(), text); });
-    add_change("promote", "Promote a learner to a voting member.",
-               [] { return member_promote(text); });
-    static std::vector<std::string> promote;
-    static std::vector<std::string> leave;
-    static int wait_seconds = 0;
-    auto* joint =
-        store_command(*member, "change", "Promote and remove several members in one atomic change.",
-                      [] { return members_change(promote, leave, wait_seconds); });
-    add_list(joint, "--promote", promote, "Names or IDs of the learners to promote.");
-    add_list(joint, "--remove", leave, "Names or IDs of the members to remove.");
+    auto* add = add_change("add", "Add a member. Start it afterwards with --join.", member_add);
+    add_list(add, "--peer-urls", member_flags.urls, "Peer URLs of the new member.")->required();
+    add->add_flag("--learner", member_flags.is_learner,
+                  "Add the member as a learner, which replicates data but does not vote until it "
+                  "is promoted.");
+    auto* update = add_change("update", "Change a member's peer URLs.", member_update);
+    for (auto* command :
+         {update, add_change("remove", "Remove a member.", member_remove),
+          add_change("promote", "Promote a learner to a voting member.", member_promote)})
+        command->add_option("member", member_flags.member, "Name or hexadecimal ID of the member.")
+            ->required();
+    add_list(update, "--peer-urls", member_flags.urls, "New peer URLs of the member.")->required();
+    auto* joint = add_change("change", "Promote and remove several members in one atomic change.",
+                             members_change);
+    add_list(joint, "--promote", member_flags.promoted, "Names or IDs of the learners to promote.");
+    add_list(joint, "--remove", member_flags.removed, "Names or IDs of the members to remove.");
     joint
-        ->add_option("--wait", wait_seconds,
+        ->add_option("--wait", member_flags.wait_seconds,
                      "Maximum time to wait for the learners to catch up, in seconds.")
         ->check(CLI::Range(0, 86400));
 }

@@ -3,6 +3,8 @@
 #include <CLI/CLI.hpp>
 
 #include "hosts/balancer/vip.h"
+#include "hosts/engine/host_change.h"
+#include "hosts/node/host_record.h"
 #include "hosts/objects/addons.h"
 #include "hosts/operations/kubernetes_upgrade.h"
 #include "hosts/operations/restore_in_place.h"
@@ -94,8 +96,26 @@ base::Status end_change(const MasterHost& host, const StoredSpec& stored,
     return base::unimplemented("this release cannot resume " + command);
 }
 
+base::Status end_host_change(const MasterHost& host, const HostRecord& record,
+                             const RolloutOptions& options) {
+    if (!options.resumes || !record.is_prepared)
+        return base::Error(base::Code::kFailedPrecondition,
+                           record.command + " has not finished on this host. " + record.cure());
+    if (options.dry_run) return fmt::print("{}\n", host.describe_start()), base::Status();
+    TRY(const auto lock, lock_host(host.files().directory()));
+    TRY_VOID(host.start());
+    TRY_VOID(host.wait_ready(options.timeout));
+    say("{} is complete", record.command);
+    return conclude_host_change(host);
+}
+
 // `coxctl rollout resume` and `undo`. Each call ends at most one operation.
 base::Status end_operation(const MasterHost& host, const RolloutOptions& options) {
+    const auto own = read_host_record(host.files().directory());
+    // The cluster's operations come first, because one of them may keep this node from starting.
+    if (const auto all = own && host.serves_api() ? read_stored_spec(host) : StoredSpec();
+        own && (!all || !host.runs() || (all->rollout.id.empty() && all->unfinished.empty())))
+        return end_host_change(host, *own, options);
     TRY_VOID(host.check_serves_api());
     TRY(StoredSpec stored, read_stored_spec(host));
     if (stored.unfinished.erase(kRestoreCommand) == 0) return end_change(host, stored, options);
@@ -138,7 +158,8 @@ void add_config_commands(CLI::App& app, OperationFlags& given) {
     auto* rollout =
         app.add_subcommand("rollout",
                            "End an interrupted coxctl config apply, restart --all, upgrade "
-                           "--kubernetes, restore --in-place, revoke or secrets.");
+                           "--kubernetes, restore, revoke or secrets, or this host's init, join or "
+                           "recovery.");
     rollout->require_subcommand(1);
     const auto add_ending = [&](const char* name, const char* help, bool resumes) {
         const auto run = [&given, resumes](const MasterHost& host) {

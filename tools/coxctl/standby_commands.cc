@@ -27,10 +27,8 @@ base::Status follow() {
             "no cluster address given. Run coxctl token create --standby on a control-plane node "
             "to get the full command, or coxctl standby status to check an existing standby");
     flags.role = NodeRole::kStandby;
-    TRY_VOID(join_host(flags));
-    if (flags.dry_run) return {};
-    fmt::print("{} is replicating the cluster as a standby\n",
-               flags.host.name.empty() ? "this host" : flags.host.name);
+    TRY(const auto host, join_host(flags));
+    if (host) fmt::print("{} is replicating the cluster as a standby\n", host->name());
     return {};
 }
 

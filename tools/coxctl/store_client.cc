@@ -240,6 +240,10 @@ base::Result<Target> target() {
     return *found;
 }
 
+bool targets_host() {
+    return common.targets_host;
+}
+
 base::Result<Target> every_member() {
     TRY(Target out, target());
     if (!common.targets_host) return out;

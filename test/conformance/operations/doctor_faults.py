@@ -268,8 +268,8 @@ def a_disk_from_before_a_restore() -> None:
     c.revert_to_image()
     c.boot()
     c.shell("timeout 5 coxctl start")
-    names("from before a restore", c)
-    cures("from before a restore")
+    contains(str(c.diagnosis()), "has replaced the data that this node has")
+    cure_all(a)
 
 
 def a_disk_from_before_a_revocation() -> None:
