@@ -10,6 +10,7 @@
 #include "net/next_worker.h"
 #include "net/proxy_protocol.h"
 #include "net/server_impl.h"
+#include "net/tls_changes.h"
 
 namespace net {
 
@@ -258,6 +259,8 @@ struct Server::Impl : ServerCore, std::enable_shared_from_this<Server::Impl> {
     std::size_t last_worker = 0;
     int burst_credit = kBacklog;  // connections
     base::SteadyTime reloaded{};
+    unsigned seen_file_changes = 0;
+    void reload_tls_if_due();
     base::SteadyTime warn_at{};
     base::SteadyTime warn_of_proxy_at{};
     std::uint16_t port = 0;
@@ -430,8 +433,18 @@ void Server::Impl::assign(const Listener* listener, tcp::socket socket) {
     });
 }
 
+void Server::Impl::reload_tls_if_due() {
+    const auto now = steady_clock::now();
+    const unsigned changes = g_tls_file_changes;
+    if (!tls || (now - reloaded < kReloadEvery && changes == seen_file_changes)) return;
+    reloaded = now;
+    seen_file_changes = changes;
+    tls->reload_if_changed();
+}
+
 void Server::Impl::take(tcp::socket socket, bool crowded, const std::string& client) {
     ++accepted;
+    reload_tls_if_due();
     std::unique_ptr<TlsSession> session;
     if (tls) session = std::make_unique<TlsSession>(tls, "");
     auto transport = std::make_shared<Transport>(std::move(socket), std::move(session));
@@ -446,10 +459,7 @@ void Server::Impl::take(tcp::socket socket, bool crowded, const std::string& cli
 void Server::Impl::tick() {
     const auto now = steady_clock::now();
     burst_credit = std::min(burst_credit + kBacklog / 4, kBacklog);
-    if (tls && now - reloaded >= kReloadEvery) {
-        reloaded = now;
-        tls->reload_if_changed();
-    }
+    reload_tls_if_due();
     // Many connections take turns, and each is checked at least at every fourth tick.
     constexpr std::size_t kChecksPerTick = 2000;
     const std::size_t all = connections.size();

@@ -13,6 +13,7 @@
 
 #include <algorithm>
 #include <ctime>
+#include <utility>
 
 #include "base/file.h"
 #include "base/log.h"
@@ -479,10 +480,13 @@ bool TlsContext::reload_if_changed() {
     const std::string now = stamp();
     if (now == stamp_) return false;
     if (const base::Status status = load(); !status) {
-        // Tried once for each change: files are often replaced one after the other.
+        // It is tried again, because a wrong clock makes good files fail, but handled only once.
+        const std::string failed = "failed " + now;
+        if (std::exchange(stamp_, failed) == failed) return false;
         LOG_WARN("net", "cannot reload the changed TLS files; keeping the previous ones: {}",
                  status.error().message);
-        stamp_ = now;
+        // No other file may keep a revocation from taking effect.
+        if (server_ && load_revoked()) ++generation_;
         return false;
     }
     LOG_INFO("net", "reloaded the changed TLS files");

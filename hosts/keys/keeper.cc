@@ -12,6 +12,7 @@
 #include "hosts/coordination/put_at.h"
 #include "hosts/keys/quorum_time.h"
 #include "hosts/keys/stored_keyring.h"
+#include "net/tls_changes.h"
 
 namespace hosts {
 
@@ -59,8 +60,11 @@ base::Status refresh_from(const Keyring& keyring, const KeeperOptions& options) 
     host.name = options.name;
     host.addresses = options.addresses;
     host.api_url = api_url(keyring, options.own_api_url);
-    TRY(const auto written, options.files.refresh(keyring, host, options.lifetimes, Clock::now()));
-    for (const auto& file : written)
+    const auto written = options.files.refresh(keyring, host, options.lifetimes, Clock::now());
+    // A revocation is in force once its serial is reported, even if a later file has failed.
+    ++net::g_tls_file_changes;
+    if (!written) return written.error();
+    for (const auto& file : *written)
         LOG_INFO("keys", "updated {}/{}", options.files.directory(), file);
     return {};
 }

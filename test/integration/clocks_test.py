@@ -126,6 +126,15 @@ def a_host_that_is_years_off_changes_nothing_while_it_runs_or_at_its_start() -> 
         equal((certificates(*nodes), (m1.dir / "keyring").read_bytes()), (before, keyring))
 
 
+def a_host_that_takes_its_certificate_for_expired_misses_no_revocation() -> None:
+    issue(m1, "dan")
+    m3.set_clock(20 * YEAR)
+    m1.coxctl("revoke", "user", "dan")
+    eventually("m3 has tried to load it", lambda: "cannot reload the changed TLS" in m3.read("state/log"), 60, 0.5)
+    recovers(m3)
+    equal(accepts(m3, "dan"), False)
+
+
 def restart_all(offset: int) -> None:
     for node in nodes:
         node.power_off()
@@ -155,6 +164,7 @@ main(
         revocations_are_listed,
         a_host_that_is_minutes_behind_enforces_revocations_but_postpones_its_certificates,
         a_host_that_is_years_off_changes_nothing_while_it_runs_or_at_its_start,
+        a_host_that_takes_its_certificate_for_expired_misses_no_revocation,
         a_cluster_starts_after_its_certificates_have_expired_and_rotates_its_cas,
         it_also_starts_once_all_clocks_are_back,
     ]
