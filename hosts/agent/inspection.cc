@@ -167,12 +167,19 @@ BackupReport backup_report(const RunningNode& node) {
     for (const base::Condition& condition : base::standing_conditions())
         if (condition.is(base::ConditionType::kSnapshot)) out.save_error = condition.error;
     auto last = static_cast<std::time_t>(base::process_start_time());
-    const auto files =
-        kvstore::SnapshotSeries({node.options.snapshot_dir, node.host.name()}).files();
+    auto files = kvstore::SnapshotSeries({node.options.snapshot_dir, node.host.name()}).files();
+    const auto path_at = [&](std::time_t time) {
+        return snapshot_path(node.options.snapshot_dir, node.host.name(), time);
+    };
+    // One that a wrong clock has dated in the future would hide all later ones.
+    while (files.size() > 1 &&
+           std::filesystem::path(files.back()).filename() >
+               std::filesystem::path(path_at(std::time(nullptr) + 1)).filename())
+        files.pop_back();
     if (struct stat info{}; !files.empty() && ::stat(files.back().c_str(), &info) == 0) {
         if (info.st_mtime <= std::time(nullptr)) last = info.st_mtime;
         out.file = files.back();
-        out.next = snapshot_path(node.options.snapshot_dir, node.host.name(), std::time(nullptr));
+        out.next = path_at(std::time(nullptr));
     }
     out.age = Clock::to_time_t(Clock::now()) - last;
     // A restart may have skipped one snapshot.

@@ -283,7 +283,7 @@ def follow(finding: dict[str, str], here: LabHost) -> bool:
         if named[match[1]].has_moved:
             start_together([named[match[1]]])
     elif cure.startswith("Free some space"):
-        (named[finding["subject"]].disk / "filler").unlink(missing_ok=True)
+        (named[finding["subject"].split()[0]].disk / "filler").unlink(missing_ok=True)
     elif match := re.search(r"Run coxctl leave --force on (m\d), and join it with coxctl token create (.*)\.", cure):
         replace(named[match[1]], here, *match[2].split())
     elif match := re.search(r"Run coxctl doctor on (m\d)", cure):

@@ -469,8 +469,11 @@ struct RunningStoreRole final : StoreRole {
             [this, saved] {
                 note_snapshot(**saved);
                 next_snapshot = times(Clock::now());
-                if (!**saved && next_snapshot)
-                    next_snapshot = std::min(*next_snapshot, Clock::now() + std::chrono::minutes(5));
+                if (**saved)
+                    snapshot_retry.start_over();
+                else if (next_snapshot)
+                    next_snapshot = std::min<Clock::time_point>(
+                        *next_snapshot, Clock::now() + snapshot_retry.next_pause());
             });
     }
 
@@ -551,6 +554,7 @@ struct RunningStoreRole final : StoreRole {
     std::stop_source stopping;
     Times times;
     std::optional<Clock::time_point> next_snapshot;
+    base::Retry snapshot_retry{{base::Millis(2000), std::chrono::minutes(5), 125}};
     std::function<void()> when_removed;
     bool is_removed = false;
     std::optional<kvstore::RemoteClientOptions> etcd;  // if set, nothing else is started
