@@ -1,6 +1,8 @@
 #include "controllers/storage/local_volumes.h"
 
+#include <algorithm>
 #include <boost/json/value.hpp>
+#include <map>
 
 #include "api/codec/json.h"
 #include "api/proto/core_v1_node.pb.h"
@@ -17,6 +19,10 @@ namespace controllers {
 namespace {
 
 constexpr std::string_view kByLocalNode = "localNode";
+// KEP-2644: the policy Delete also applies to a PV that is deleted before its PVC.
+constexpr const char* kReclaimFinalizer = "external-provisioner.volume.kubernetes.io/finalizer";
+// Of each of the two values, on one Node.
+constexpr std::size_t kMaxVolumeRequests = 32;
 
 // None unless this controller has created the PV.
 std::vector<std::string> local_node_of(const api::Message& object) {
@@ -49,6 +55,8 @@ base::Result<std::shared_ptr<Volume>> local_volume_for(const Claim& claim,
     auto& annotations = *out->mutable_metadata()->mutable_annotations();
     annotations[kProvisionedBy] = api::kLocalProvisioner;
     annotations[api::kSelectedNode] = node->metadata().name();
+    if (storage->reclaimpolicy() == "Delete")
+        out->mutable_metadata()->add_finalizers(kReclaimFinalizer);
     auto* spec = out->mutable_spec();
     *spec->mutable_capacity() = wanted.resources().requests();
     *spec->mutable_accessmodes() = wanted.accessmodes();
@@ -67,6 +75,31 @@ base::Result<std::shared_ptr<Volume>> local_volume_for(const Claim& claim,
     reference->set_namespace_(claim.metadata().namespace_());
     reference->set_name(claim.metadata().name());
     reference->set_uid(claim.metadata().uid());
+    return out;
+}
+
+bool awaits_deletion(const Volume& volume) {
+    return volume.status().phase() == "Released" &&
+           volume.spec().persistentvolumereclaimpolicy() == "Delete";
+}
+
+// `response` is the Node's annotation for that PV. Null if the PV needs no change.
+std::shared_ptr<Volume> next_local_volume(const Volume& volume, bool has_node,
+                                          std::string_view response) {
+    // Whoever deletes the PV of a lost Node, or one that no claim releases, leaves the data alone.
+    const bool is_let_go =
+        api::is_deleting(volume) && (!has_node || volume.status().phase() == "Available" ||
+                                     (awaits_deletion(volume) && response == api::kVolumeDeleted));
+    const bool is_held = api::has_finalizer(volume, kReclaimFinalizer);
+    const bool needs_hold = volume.spec().persistentvolumereclaimpolicy() == "Delete" &&
+                            !is_let_go && (is_held || !api::is_deleting(volume));
+    const bool is_new = response == api::kVolumeCreated &&
+                        !volume.metadata().annotations().contains(api::kHasDirectory);
+    if (is_held == needs_hold && !is_new) return nullptr;
+    auto out = api::copy(volume);
+    api::remove_finalizer(out.get(), kReclaimFinalizer);
+    if (needs_hold) out->mutable_metadata()->add_finalizers(kReclaimFinalizer);
+    if (is_new) (*out->mutable_metadata()->mutable_annotations())[api::kHasDirectory] = "true";
     return out;
 }
 
@@ -90,15 +123,17 @@ class LocalVolumes final : public api::Controller {
             for (const std::string& node : local_node_of(now ? *now : *before))
                 queue().add(node);
         });
-        nodes_.on_change([this](const auto&, const auto& now) {
-            if (now && api::meta_of(*now).labels().contains(api::kWorkerLabel))
-                queue().add(api::key_of(*now));
+        nodes_.on_change([this](const auto& before, const auto& now) {
+            const auto& node = now ? *now : *before;
+            if (api::meta_of(node).labels().contains(api::kWorkerLabel))
+                queue().add(api::key_of(node));
         });
     }
 
   private:
     struct Writes {
         std::shared_ptr<Volume> created;
+        std::vector<std::shared_ptr<Volume>> updated;
         std::string deleted;  // a PV; its event brings the next one
         std::string node_patch;
     };
@@ -119,21 +154,33 @@ class LocalVolumes final : public api::Controller {
     Writes plan_node(const std::string& name) {
         Writes out;
         const auto node = nodes_.get_as<api::core::Node>(name);
-        if (node == nullptr) return out;
         boost::json::object changes;
-        for (const auto& [key, value] : node->metadata().annotations())
-            if (key.starts_with(api::kVolumeAnnotation)) changes[key] = nullptr;
-        for (const auto& object : volumes_.by_index(kByLocalNode, name)) {
+        if (node != nullptr)
+            for (const auto& [key, value] : node->metadata().annotations())
+                if (key.starts_with(api::kVolumeAnnotation)) changes[key] = nullptr;
+        auto volumes = volumes_.by_index(kByLocalNode, name);
+        // The newest first, because a worker of an earlier release never responds to kKeepVolume.
+        std::ranges::sort(volumes, std::greater(), [](const auto& one) {
+            const auto& meta = api::meta_of(*one);
+            return std::pair(meta.creationtimestamp().seconds(), std::string_view(meta.name()));
+        });
+        std::map<std::string_view, std::size_t> requests;
+        for (const auto& object : volumes) {
             const auto& volume = api::as<Volume>(*object);
             const std::string key = std::string(api::kVolumeAnnotation) + volume.metadata().name();
-            const bool is_due = volume.status().phase() == "Released" &&
-                                volume.spec().persistentvolumereclaimpolicy() == "Delete";
-            const std::string_view state = api::annotation(*node, key);
-            const bool is_gone = is_due && state == api::kVolumeDeleted;
+            const std::string_view state = node ? api::annotation(*node, key) : std::string_view();
+            if (auto next = next_local_volume(volume, node != nullptr, state))
+                out.updated.push_back(std::move(next));
+            const bool is_due = awaits_deletion(volume);
+            if (!node || (!is_due && volume.metadata().annotations().contains(api::kHasDirectory)))
+                continue;
             const char* wanted = is_due ? api::kDeleteVolume : api::kKeepVolume;
+            const bool is_done = state == (is_due ? api::kVolumeDeleted : api::kVolumeCreated);
+            if (!is_done && ++requests[wanted] > kMaxVolumeRequests) continue;
             changes[key] = wanted;
-            if (is_gone || state == wanted) changes.erase(key);
-            if (is_gone && !api::is_deleting(volume)) out.deleted = volume.metadata().name();
+            if (is_done || state == wanted) changes.erase(key);
+            if (is_done && is_due && !api::is_deleting(volume))
+                out.deleted = volume.metadata().name();
         }
         if (!changes.empty())
             out.node_patch = R"({"metadata":{"annotations":)" + api::json_text(changes) + "}}";
@@ -146,11 +193,14 @@ class LocalVolumes final : public api::Controller {
             const auto made = co_await client_->create<Volume>(writes.created);
             if (!made && !api::is_already_exists(made.error())) co_return made.error();
         }
-        if (!writes.deleted.empty())
-            CO_TRY_VOID(co_await client_->remove<Volume>("", writes.deleted));
+        // First, so that no PV whose update fails holds up the others' directories.
         if (!writes.node_patch.empty())
             CO_TRY_VOID(co_await client_->patch(api::resource_of<api::core::Node>(), "", key,
                                                 api::PatchType::kMerge, writes.node_patch, ""));
+        for (const auto& volume : writes.updated)
+            CO_TRY_VOID(co_await client_->update<Volume>(volume));
+        if (!writes.deleted.empty())
+            CO_TRY_VOID(co_await client_->remove<Volume>("", writes.deleted));
         co_return base::Status();
     }
 

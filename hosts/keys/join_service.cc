@@ -42,7 +42,7 @@ net::Response response_to(const base::Error& error) {
 }
 
 base::Result<std::string> certify_kubelet(const HostFiles& files, net::Exchange& exchange,
-                                          const std::string& body) {
+                                          const std::string& body, bool is_for_dns) {
     boost::system::error_code ec;
     const auto request = boost::json::parse(body, ec);
     const auto field = [&](const char* pointer) {
@@ -52,9 +52,11 @@ base::Result<std::string> certify_kubelet(const HostFiles& files, net::Exchange&
     const ServingClaim claim{exchange.peer() ? *exchange.peer() : net::PeerIdentity(),
                              exchange.request().remote_address, field("/address")};
     TRY(const Keyring keyring, files.open_keyring());
-    TRY(const auto spec, serving_spec(keyring, claim, Clock::now()));
+    TRY(const auto spec, is_for_dns ? dns_client_spec(claim.client, Clock::now())
+                                    : serving_spec(keyring, claim, Clock::now()));
     TRY(const std::string certificate, issue_for(keyring.users, spec, field("/request")));
-    LOG_INFO("join", "issued a serving certificate to {:?} at {}", spec.common_name, claim.source);
+    LOG_INFO("join", "issued a {} certificate to {:?} at {}", is_for_dns ? "client" : "serving",
+             spec.common_name, claim.source);
     return boost::json::serialize(boost::json::object{{"certificate", certificate}});
 }
 
@@ -78,14 +80,15 @@ base::Awaitable<void> JoinService::serve(std::shared_ptr<net::Exchange> exchange
         response.headers.add(kServedByHeader, served_by(options_.stores.front()));
         co_return exchange->respond(std::move(response));
     }
-    if (target != kJoinPath && (target != kServingPath || !options_.has_workers))
+    const bool is_of_worker = target == kServingPath || target == kDnsClientPath;
+    if (target != kJoinPath && (!is_of_worker || !options_.has_workers))
         co_return exchange->respond(net::Response::of(404, "no such path: " + target));
     if (method != "POST")
         co_return exchange->respond(net::Response::of(405, "a join request must use POST"));
     auto body = co_await exchange->read_body(kMaxBody);
     if (!body) co_return exchange->respond(response_to(body.error()));
-    if (target == kServingPath) {
-        const auto made = certify_kubelet(options_.files, *exchange, *body);
+    if (is_of_worker) {
+        const auto made = certify_kubelet(options_.files, *exchange, *body, target == kDnsClientPath);
         co_return exchange->respond(made ? net::Response::of(200, *made, kJson)
                                          : response_to(made.error()));
     }

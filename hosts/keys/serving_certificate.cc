@@ -9,23 +9,45 @@
 
 namespace hosts {
 
-base::Result<net::CertificateSpec> serving_spec(const Keyring& keyring, const ServingClaim& claim,
-                                                Clock::time_point now) {
-    constexpr std::string_view kPrefix = "system:node:";
-    const net::PeerIdentity& client = claim.client;
+namespace {
+
+constexpr std::string_view kNodeUserPrefix = "system:node:";
+
+// It ends with the client's own certificate.
+base::Result<net::CertificateSpec> spec_like(const net::PeerIdentity& client,
+                                             Clock::time_point now) {
     net::CertificateSpec out{
         .common_name = client.common_name,
         .organizations = {"system:nodes"},
-        .server = true,
         .validity = std::chrono::seconds(client.not_after - Clock::to_time_t(now))};
-    if (!client.verified || out.validity.count() <= 0 || !client.common_name.starts_with(kPrefix) ||
+    if (!client.verified || out.validity.count() <= 0 ||
+        !client.common_name.starts_with(kNodeUserPrefix) ||
         client.organizations != out.organizations)
         return base::Error(base::Code::kPermissionDenied,
                            "a node's client certificate is required");
+    return out;
+}
+
+}  // namespace
+
+base::Result<net::CertificateSpec> dns_client_spec(const net::PeerIdentity& client,
+                                                   Clock::time_point now) {
+    TRY(net::CertificateSpec out, spec_like(client, now));
+    out.common_name.replace(0, kNodeUserPrefix.size(), "system:dns:");
+    out.organizations = {"coxswain:dns"};
+    out.client = true;
+    return out;
+}
+
+base::Result<net::CertificateSpec> serving_spec(const Keyring& keyring, const ServingClaim& claim,
+                                                Clock::time_point now) {
+    const net::PeerIdentity& client = claim.client;
+    TRY(net::CertificateSpec out, spec_like(client, now));
+    out.server = true;
 
     net::CertificateSpec reserved = master_spec(keyring, {}, {});
     reserved.dns_names.insert(reserved.dns_names.end(), {"*.svc", "*.svc.*"});
-    const std::string name = client.common_name.substr(kPrefix.size());
+    const std::string name = client.common_name.substr(kNodeUserPrefix.size());
     const auto matches = [&](const std::string& pattern) {
         return ::fnmatch(pattern.c_str(), name.c_str(), FNM_CASEFOLD) == 0;
     };

@@ -11,6 +11,9 @@ namespace hosts {
 // POST {"request": PEM, "address": IP} returns {"certificate": PEM}.
 inline constexpr std::string_view kServingPath = "/coxswain/v1/serving-certificate";
 
+// The same without an address, for the client certificate of that worker's CoreDNS.
+inline constexpr std::string_view kDnsClientPath = "/coxswain/v1/dns-certificate";
+
 struct ServingClaim {
     net::PeerIdentity client;
     std::string source;   // of the connection, as IP:PORT
@@ -21,5 +24,9 @@ struct ServingClaim {
 // clients know the API server or a Service. PermissionDenied unless the client is a node. Pure.
 base::Result<net::CertificateSpec> serving_spec(const Keyring& keyring, const ServingClaim& claim,
                                                 Clock::time_point now);
+
+// The user system:dns:NODE in the group coxswain:dns, for the client that serving_spec() accepts.
+base::Result<net::CertificateSpec> dns_client_spec(const net::PeerIdentity& client,
+                                                   Clock::time_point now);
 
 }  // namespace hosts

@@ -24,12 +24,14 @@ constexpr const char* kProfilePath = "/api/v1/namespaces/kube-system/configmaps/
 constexpr const char* kJoiningWorkers = "system:bootstrappers:coxswain:workers";
 
 // Each of these maps the paths of objects to the objects.
-// kube-proxy, CoreDNS and flannel use the node's certificate, and read what their pods could.
+// kube-proxy and flannel use the node's certificate, and read what their pods could. So does the
+// CoreDNS of an earlier release.
 constexpr const char* kWorkerPermissions = R"(
 /apis/rbac.authorization.k8s.io/v1/clusterroles/coxswain:workers:
   kind: ClusterRole
   rules:
   - {verbs: [get, list, watch], apiGroups: [""], resources: [nodes, namespaces, services, endpoints]}
+  - {verbs: [get], apiGroups: [""], resources: [persistentvolumes]}
   - {verbs: [list, watch], apiGroups: [discovery.k8s.io], resources: [endpointslices]}
   - {verbs: [list, watch], apiGroups: [networking.k8s.io], resources: [servicecidrs]}
   - {verbs: [create, patch, update], apiGroups: [events.k8s.io], resources: [events]}
@@ -40,6 +42,15 @@ constexpr const char* kWorkerPermissions = R"(
   kind: ClusterRoleBinding
   roleRef: {kind: ClusterRole, name: "coxswain:workers"}
   subjects: [&nodes {kind: Group, name: "system:nodes"}]
+/apis/rbac.authorization.k8s.io/v1/clusterroles/coxswain:dns:
+  kind: ClusterRole
+  rules:
+  - {verbs: [list, watch], apiGroups: [""], resources: [namespaces, services, endpoints]}
+  - {verbs: [list, watch], apiGroups: [discovery.k8s.io], resources: [endpointslices]}
+/apis/rbac.authorization.k8s.io/v1/clusterrolebindings/coxswain:dns:
+  kind: ClusterRoleBinding
+  roleRef: {kind: ClusterRole, name: "coxswain:dns"}
+  subjects: [{kind: Group, name: "coxswain:dns"}]
 /apis/rbac.authorization.k8s.io/v1/clusterroles/coxswain:joining-workers:
   kind: ClusterRole
   rules:
@@ -152,6 +163,10 @@ base::Result<ClusterProfile> current_profile(const MasterHost& host, base::Milli
 base::Status ClusterProfile::check() const {
     if (!api::read_ip(dns_address) || !api::bad_dns1123_subdomain(domain).empty())
         return base::invalid_argument("clusterDNS or clusterDomain is malformed");
+    for (const std::string& text : node_port_addresses)
+        if (!api::read_cidr(text))
+            return base::invalid_argument(
+                fmt::format("node-port-addresses: expected CIDRs, not {:?}", text));
     if (!is_built_in()) return {};
     for (const std::string& text : {pod_cidr, service_cidr})
         if (const auto cidr = api::read_cidr(text); !cidr || !cidr->address.v4)
@@ -173,6 +188,8 @@ base::Result<ClusterProfile> profile_of(const Config& config) {
     if (!services) return services.error().with_context("service-cluster-ip-range");
     out.dns_address = default_dns_address(*services);
     out.minor = config.release.minor;
+    out.node_port_addresses = config.store.node_port_addresses;
+    out.revision = kProfileRevision;
     TRY_VOID(out.check());
     return out;
 }

@@ -11,6 +11,10 @@ namespace tools {
 
 inline constexpr const char* kFlannel = "flannel";
 
+// Raise it with each change of the objects beside the ConfigMap, so that an upgrade publishes them.
+// Since 1, nodes may get PVs, and CoreDNS has permissions of its own.
+inline constexpr int kProfileRevision = 1;
+
 struct ClusterProfile {
     std::string pod_network;
     std::string pod_cidr;
@@ -21,6 +25,8 @@ struct ClusterProfile {
     std::vector<std::string> servers;  // each member's API, as HOST:PORT
     std::string ca;                    // PEM; verifies the API server, also as a client
     std::string issuer;                // the name of the CA that signs the nodes' certificates
+    std::vector<std::string> node_port_addresses;  // CIDRs; none: only the Node's address
+    int revision = 0;
 
     // Whether the workers provide the pod network and DNS, instead of pods.
     bool is_built_in() const { return pod_network == kFlannel; }
@@ -30,7 +36,7 @@ struct ClusterProfile {
 };
 BOOST_DESCRIBE_STRUCT(ClusterProfile, (),
                       (pod_network, pod_cidr, service_cidr, dns_address, domain, minor, servers, ca,
-                       issuer))
+                       issuer, node_port_addresses, revision))
 
 // The part that follows from a config.yaml. Without pod-network, the error says how to set it.
 // Pure.

@@ -77,6 +77,7 @@ struct StoreConfig {
     int vip_router_id = 0;
     base::Millis vip_patience = kDefaultPatience;
     std::string pod_network;
+    std::vector<std::string> node_port_addresses;
 };
 
 struct ApiConfig {

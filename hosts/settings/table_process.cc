@@ -91,6 +91,11 @@ void declare_hosts(Config& c, SettingTable& table) {
          "Pod network of the workers that coxctl sets up. \"flannel\" is built in. With "
          "\"external\", you install a CNI plugin. Set it in the cluster specification.",
          {.commands = kServer, .harm = "cuts off the pods of coxctl's workers. Drain those first"}},
+        {"node-port-addresses",
+         list(c.store.node_port_addresses),
+         "CIDRs of the addresses at which coxctl's workers serve NodePorts. Default: only the "
+         "Node's address. coxctl init --worker sets 0.0.0.0/0.",
+         {.commands = kServer, .scope = Scope::kCluster}},
         {"vip",
          checked(text(c.store.vip, "ADDRESS"), check_vip_address),
          "Virtual IP address of the API. If config.yaml sets it, coxctl start runs HAProxy and "

@@ -57,6 +57,10 @@ class SupervisedDaemon : public Daemon {
     base::Status keep_running(base::Program::Options options);
     // True from the second exit in a row, until the process has run for a while.
     bool keeps_exiting() const { return exits_ >= 2; }
+    // Whether it has been running for that long, or was found running.
+    bool has_run_for(std::chrono::seconds time) const {
+        return pid() != 0 && std::chrono::steady_clock::now() > started_ + time;
+    }
     // Forgets the exits, for a new configuration.
     void reset_backoff() { exits_ = 0, was_started_ = false; }
 

@@ -16,6 +16,7 @@
 #include "base/program.h"
 #include "hosts/system/own_address.h"
 #include "hosts/upstream_flags/table.h"
+#include "hosts/worker/programs.h"
 
 namespace tools {
 
@@ -32,15 +33,25 @@ struct NodeProgram {
 };
 
 constexpr NodeProgram kNodePrograms[] = {
-    {"kubelet", Need::kAlways},          {"kube-proxy", Need::kAlways},
-    {"nft", Need::kAlways, "nftables"},  {"ip", Need::kAlways, "iproute2"},
-    {"containerd", Need::kOwnRuntime},   {"containerd-shim-runc-v2", Need::kOwnRuntime},
-    {"ctr", Need::kOwnRuntime},          {"runc", Need::kOwnRuntime},
-    {"coredns", Need::kBuiltInNetwork},  {"ptp", Need::kBuiltInNetwork},
-    {"loopback", Need::kBuiltInNetwork}, {"host-local", Need::kBuiltInNetwork},
-    {"portmap", Need::kBuiltInNetwork},  {"flanneld", Need::kOptional},
-    {"modprobe", Need::kOptional},       {"apparmor_parser", Need::kOptional},
-    {"iptables", Need::kOptional},       {"ip6tables", Need::kOptional},
+    {"kubelet", Need::kAlways},
+    {"kube-proxy", Need::kAlways},
+    {"nft", Need::kAlways, "nftables"},
+    {"ip", Need::kAlways, "iproute2"},
+    {"containerd", Need::kOwnRuntime},
+    {"containerd-shim-runc-v2", Need::kOwnRuntime},
+    {"ctr", Need::kOwnRuntime},
+    {"runc", Need::kOwnRuntime},
+    {"coredns", Need::kBuiltInNetwork},
+    {"ptp", Need::kBuiltInNetwork},
+    {"loopback", Need::kBuiltInNetwork},
+    {"host-local", Need::kBuiltInNetwork},
+    {"portmap", Need::kBuiltInNetwork},
+    {"flanneld", Need::kOptional},
+    {"modprobe", Need::kOptional},
+    {"apparmor_parser", Need::kOptional},
+    {"iptables", Need::kOptional},
+    {"ip6tables", Need::kOptional},
+    {"setpriv", Need::kBuiltInNetwork, "util-linux"},
 };
 
 bool is_present(const std::string& path) {
@@ -78,8 +89,15 @@ void find_network_obstacles(const HostFacts& host, HostObstacles* out) {
         if (const auto done = run_tool(command); !done)
             out->missing_modules[module] = done.error().message;
     }
-    for (const auto& route : array_at(tool_json({ip, "-json", "route"}), ""))
-        if (string_at(route, "/scope") == "link") out->routes.push_back(string_at(route, "/dst"));
+    for (const auto& route : array_at(tool_json({ip, "-json", "route"}), "")) {
+        const std::string to = string_at(route, "/dst");
+        if (string_at(route, "/scope") == "link")
+            out->routes.push_back(to);
+        else if (!string_at(route, "/gateway").empty() && to != "default")
+            out->routed.push_back(to.find('/') == to.npos ? to + "/32" : to);
+    }
+    for (const std::string& resolver : nameservers_in(host_resolv_conf()))
+        out->routed.push_back(resolver + "/32");
     out->lacks_default_route =
         tool_json({ip, "-json", "route", "show", "default"}) == boost::json::array();
     for (const auto& entry : array_at(tool_json({nft, "--json", "list", "chains"}), "/nftables")) {
@@ -128,14 +146,32 @@ void judge_network(const ClusterProfile& cluster, const HostObstacles& found, Ho
         out->errors.push_back(fmt::format(
             "Port {0} is in use. Stop the process that ss -ltnp sport = {0} shows.", port));
     for (const auto& [key, text] : {std::pair("cluster-cidr", cluster.pod_cidr),
-                                    {"service-cluster-ip-range", cluster.service_cidr}})
+                                    {"service-cluster-ip-range", cluster.service_cidr}}) {
+        const auto own = api::read_cidr(text);
+        if (!own) continue;
+        std::vector<std::string> hidden;
         for (const std::string& route : found.routes)
-            if (const auto a = api::read_cidr(text), b = api::read_cidr(route);
-                a && b && (a->holds(b->address) || b->holds(a->address)))
-                out->errors.push_back(
-                    fmt::format("The host's network {0} overlaps the cluster's {1}. Remove it, or "
-                                "create the cluster with --set \"{2}: OTHER-CIDR\".",
-                                route, text, key));
+            if (const auto other = api::read_cidr(route);
+                other && (own->holds(other->address) || other->holds(own->address)))
+                hidden.push_back(route);
+        // A route for all of the range may be meant for it, and a wider one loses only a part.
+        // Another CNI plugin has routes of its own.
+        for (const std::string& route : found.routed)
+            if (const auto other = api::read_cidr(route);
+                other && own->holds(other->address) && other->length > own->length &&
+                route != cluster.dns_address + "/32" &&
+                (cluster.is_built_in() || text == cluster.service_cidr))
+                hidden.push_back(route);
+        if (!hidden.empty())
+            out->errors.push_back(
+                fmt::format("The host's network {0} overlaps the cluster's {1}. Remove it, or "
+                            "create the cluster with --set \"{2}: OTHER-CIDR\".",
+                            fmt::join(hidden, " and "), text, key));
+    }
+    if (cluster.is_built_in() && !found.cni_files.empty())
+        out->errors.push_back(
+            fmt::format("The host's runtime would use the CNI configuration {}. Remove it.",
+                        fmt::join(found.cni_files, ", ")));
     const std::string allow = fmt::format(
         "Allow input and forwarding from and to {}, and TCP 10250 and UDP 8472 from the other "
         "nodes.",
@@ -163,6 +199,12 @@ base::Result<std::string> run_tool(std::vector<std::string> command, int seconds
     return base::unavailable(fmt::format("{} failed: {:?}", name, run.output.substr(0, 300)));
 }
 
+std::string host_resolv_conf() {
+    std::string text = base::read_file("/etc/resolv.conf").value_or("");
+    if (text.find("127.0.0.53") == text.npos) return text;
+    return base::read_file("/run/systemd/resolve/resolv.conf").value_or(text);
+}
+
 std::vector<std::string> package_directories() {
     return {"/usr/local/lib/coxswain-node", "/usr/lib/coxswain-node"};
 }
@@ -186,6 +228,8 @@ std::map<std::string, std::string> find_programs(const WorkerConfig& config) {
 
 HostFacts inspect_host(const WorkerConfig& config) {
     HostFacts out{find_programs(config)};
+    std::error_code ignored;
+    out.coredns_file = fs::canonical(out.program("coredns"), ignored);
     const auto kubelet = run_tool({out.program("kubelet"), "--version"});
     out.kubelet_version =
         kubelet ? kubelet->substr(kubelet->rfind(' ') + 1) : kubelet.error().message;
@@ -223,7 +267,7 @@ HostObstacles find_obstacles(const WorkerConfig& config, const HostFacts& host) 
                                : !is_present("/sys/fs/cgroup/" + name))
             out.missing_cgroups.insert(name);
     for (const std::string path :
-         {kWorkerDirectory, kWorkerState, kKubeletRoot, kCniConfig, "/var/log/pods"})
+         {kWorkerDirectory, kWorkerState, kKubeletRoot, kSharedCniConfig, "/var/log/pods"})
         if ((file_system_of(path).f_flags & (ST_RDONLY | (path == kWorkerState ? ST_NOEXEC : 0))) !=
             0)
             out.unusable_paths.push_back(path);
@@ -236,6 +280,12 @@ HostObstacles find_obstacles(const WorkerConfig& config, const HostFacts& host) 
         config.runtime_socket.empty() && fs::is_socket(kDefaultRuntime, ignored);
     out.lacks_runtime =
         !config.runtime_socket.empty() && !fs::is_socket(config.runtime_socket, ignored);
+    // A runtime takes the first file.
+    if (const fs::path own = kSharedCniConfig; !config.runtime_socket.empty())
+        for (const fs::path& file : entries_of(own.parent_path()))
+            if (file < own && (file.extension() == ".conf" || file.extension() == ".conflist" ||
+                               file.extension() == ".json"))
+                out.cni_files.push_back(file);
     find_network_obstacles(host, &out);
     return out;
 }

@@ -17,6 +17,7 @@ inline constexpr const char* kDefaultRuntime = "/run/containerd/containerd.sock"
 struct HostFacts {
     std::map<std::string, std::string> programs;  // the paths of those that exist, by name
     std::string kubelet_version;                  // or why it does not run
+    std::string coredns_file;                     // without symbolic links
     bool has_containerd_1 = false;
     bool uses_systemd_cgroups = false;
     bool has_cgroup_v2 = true;
@@ -37,6 +38,8 @@ struct HostObstacles {
     std::vector<std::string> unusable_paths;             // read-only or noexec
     std::vector<int> used_ports;
     std::vector<std::string> routes;     // the CIDRs of the host's networks
+    std::vector<std::string> routed;     // those behind a gateway, and the resolvers as CIDRs
+    std::vector<std::string> cni_files;  // that the host's runtime would prefer to ours
     std::vector<std::string> firewalls;  // the nftables chains that drop by default
     bool has_legacy_iptables = false;
     bool has_other_kubelet = false;
@@ -62,6 +65,8 @@ HostVerdict judge_host(const WorkerConfig& config, const ClusterProfile& cluster
 // Whether the kubelet's version fits the cluster's. Pure.
 base::Status check_kubelet(const HostFacts& host, const ClusterProfile& cluster);
 
+// systemd-resolved's own list has the servers behind its stub, which pods cannot reach.
+std::string host_resolv_conf();
 // Where the package coxswain-node may be, each with bin/ and images/.
 std::vector<std::string> package_directories();
 // Its output and errors. If it fails or takes more than `seconds`, they are the error.

@@ -13,7 +13,6 @@
 #include <fstream>
 
 #include "base/file.h"
-#include "hosts/system/network_probes.h"
 #include "hosts/system/own_address.h"
 #include "hosts/upstream_flags/table.h"
 #include "hosts/worker/supervisor.h"
@@ -31,7 +30,24 @@ bool control_interface(std::string_view name, unsigned long operation, ifreq* re
     return ::ioctl(fd, operation, request) == 0;
 }
 
+// `verb` is iptables' --check, --append or --delete, and `side` its --source or --destination.
+bool edit_forwarding(const WorkerView& view, const char* verb, const char* side) {
+    return view.host.programs.contains("iptables") &&
+           run_tool({view.host.program("iptables"), "--wait", verb, "FORWARD", side,
+                     view.cluster.pod_cidr, "--jump", "ACCEPT"});
+}
+
+bool has_forwarding_rules() {
+    return ::access((std::string(kWorkerRun) + "/forwarding").c_str(), F_OK) == 0;
+}
+
 }  // namespace
+
+void allow_forwarding(const WorkerView& view) {
+    for (const char* side : {"--source", "--destination"})
+        if (!edit_forwarding(view, "--check", side) && edit_forwarding(view, "--append", side))
+            (void)update_file(std::string(kWorkerRun) + "/forwarding", "");
+}
 
 base::Status set_up_network(const WorkerView& view) {
     const char* forwarding = "/proc/sys/net/ipv4/ip_forward";
@@ -39,7 +55,8 @@ base::Status set_up_network(const WorkerView& view) {
         !(std::ofstream(forwarding) << "1" << std::flush))
         return base::errno_error(errno, forwarding);
     if (!view.cluster.is_built_in()) {
-        if (::access(kCniConfig, F_OK) == 0) remove_built_in_network(view);
+        if (::access(kOwnCniConfig, F_OK) == 0 || ::access(kSharedCniConfig, F_OK) == 0)
+            remove_built_in_network(view);
         return {};
     }
     TRY_VOID(run_tool({view.host.program("ip"), "address", "replace", view.cluster.dns_address,
@@ -55,7 +72,12 @@ void remove_built_in_network(const WorkerView& view) {
     (void)run_tool({ip, "link", "delete", kVxlanInterface});
     for (const std::string table : {"ip coxswain", "ip flannel-ipv4", "ip6 flannel-ipv6"})
         (void)run_tool({view.host.program("nft"), "delete table " + table});
-    ::unlink(kCniConfig);
+    // The same rules may be the operator's.
+    if (has_forwarding_rules())
+        for (const char* side : {"--source", "--destination"})
+            edit_forwarding(view, "--delete", side);
+    ::unlink(kOwnCniConfig);
+    ::unlink(kSharedCniConfig);
 }
 
 base::Result<int> mtu_at(const std::string& address) {
@@ -99,21 +121,6 @@ base::Status probe_dns(const ClusterProfile& cluster) {
         return {};
     return base::unavailable(fmt::format("DNS at {} does not resolve {}. Read {}.",
                                          cluster.dns_address, name, worker_file("coredns/log")));
-}
-
-base::Status probe_overlay(const boost::json::value& node) {
-    const std::string outside =
-        string_at(node, "/metadata/annotations/flannel.alpha.coreos.com~1public-ip");
-    const std::string cidr = string_at(node, "/spec/podCIDR");
-    if (outside.empty() || cidr.empty()) return {};
-    // flannel's interface has the first address of the Node's CIDR.
-    const std::string direct = fmt::format("{}:{}", outside, kKubeletPort);
-    const std::string inside = fmt::format("{}:{}", cidr.substr(0, cidr.find('/')), kKubeletPort);
-    auto found = probe_ports({direct, inside}, base::Millis(1500));
-    if (found[direct] != kPortOpen || is_reachable(found[inside])) return {};
-    return base::unavailable(
-        fmt::format("The pods of {} are unreachable. Allow UDP 8472 between the nodes.",
-                    string_at(node, "/metadata/name")));
 }
 
 }  // namespace tools

@@ -8,6 +8,9 @@ namespace tools {
 
 // Forwarding, and with the built-in network the DNS address and the nftables table. Idempotent.
 base::Status set_up_network(const WorkerView& view);
+// Accepts the pods' packets at the end of iptables' chain FORWARD, whose policy Docker sets to
+// DROP. Idempotent. It does nothing on a host without iptables.
+void allow_forwarding(const WorkerView& view);
 // Removes what the built-in network has added, as far as it exists.
 void remove_built_in_network(const WorkerView& view);
 
@@ -21,7 +24,5 @@ base::Status tune_vxlan();
 base::Status probe_service_rules(const HostFacts& host);
 // Whether this host's CoreDNS resolves the Service kubernetes.
 base::Status probe_dns(const ClusterProfile& cluster);
-// An error if this other Node responds directly, but not through flannel.
-base::Status probe_overlay(const boost::json::value& node);
 
 }  // namespace tools

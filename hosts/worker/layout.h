@@ -17,7 +17,13 @@ inline constexpr const char* kWorkerStatus = "/run/coxswain-worker/status";
 inline constexpr const char* kOwnRuntime = "/run/coxswain-worker/containerd.sock";
 // Upstream's paths, which CSI drivers and CNI plugins expect.
 inline constexpr const char* kKubeletRoot = "/var/lib/kubelet";
-inline constexpr const char* kCniConfig = "/etc/cni/net.d/10-coxswain.conflist";
+// Only for the host's own runtime. Another cluster may have left files there.
+inline constexpr const char* kSharedCniConfig = "/etc/cni/net.d/10-coxswain.conflist";
+inline constexpr const char* kOwnCniConfig = "/var/lib/coxswain-worker/cni/10-coxswain.conflist";
+// In kWorkerState.
+inline constexpr const char* kDnsCredentials = "coredns/pki";
+// Also its group. Neither Debian nor systemd allocates this number.
+inline constexpr unsigned kDnsUser = 60853;
 
 inline constexpr std::uint16_t kBalancerPort = 6447, kKubeletPort = 10250;
 inline constexpr const char* kBalancerUrl = "https://127.0.0.1:6447";
@@ -37,6 +43,9 @@ struct WorkerConfig {
     std::string runtime_socket;         // of the host's CRI runtime; "": run containerd
 
     std::string runtime() const { return runtime_socket.empty() ? kOwnRuntime : runtime_socket; }
+    std::string cni_file() const {
+        return runtime_socket.empty() ? kOwnCniConfig : kSharedCniConfig;
+    }
     bool operator==(const WorkerConfig&) const = default;
 };
 

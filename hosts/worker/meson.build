@@ -4,11 +4,13 @@ sources += files(
   'host_facts.cc',
   'host_network.cc',
   'node_credentials.cc',
+  'pod_probe.cc',
   'pod_tunnel.cc',
   'programs.cc',
   'runtime.cc',
   'service.cc',
   'supervisor.cc',
+  'volumes.cc',
   'worker_config.cc',
   'worker_host.cc',
 )

@@ -39,6 +39,18 @@ base::Result<net::CertificateRequest> make_node_request(const std::string& name)
     return out;
 }
 
+// A certificate from `path` that expires with the node's client certificate.
+base::Status renew_derived(const WorkerView& view, std::string_view path, const std::string& file) {
+    // PEM ignores this line.
+    const std::string basis = "# " + view.address + " " + stamp_of(worker_file("pki/node.pem"));
+    if (base::read_file(file).value_or("").starts_with(basis)) return {};
+    TRY(const auto own, net::make_request(view.config.name));
+    TRY(const json::value response,
+        node_api().call("POST", std::string(path),
+                        json::object{{"request", own.request}, {"address", view.address}}));
+    return update_file(file, basis + own.key + string_at(response, "/certificate"));
+}
+
 }  // namespace
 
 ApiEndpoint node_api() {
@@ -68,8 +80,7 @@ base::Result<std::string> request_node_certificate(const ApiEndpoint& api, const
 }
 
 base::Status renew_node_certificates(const WorkerView& view) {
-    const std::string client = worker_file("pki/node.pem"),
-                      serving = worker_file("pki/serving.pem");
+    const std::string client = worker_file("pki/node.pem");
     TRY(const std::string pem, base::read_file(client));
     TRY(const auto info, net::parse_certificate(pem));
     const auto now = hosts::Clock::now(), issued = info.not_before + net::kBackdating;
@@ -83,14 +94,17 @@ base::Status renew_node_certificates(const WorkerView& view) {
             request_node_certificate(node_api(), view.config.name, base::Millis(5000)));
         TRY_VOID(update_file(client, renewed));
     }
-    // It expires with the client certificate. PEM ignores this line.
-    const std::string basis = "# " + view.address + " " + stamp_of(client);
-    if (base::read_file(serving).value_or("").starts_with(basis)) return {};
-    TRY(const auto own, net::make_request(view.config.name));
-    TRY(const json::value response,
-        node_api().call("POST", std::string(hosts::kServingPath),
-                        json::object{{"request", own.request}, {"address", view.address}}));
-    return update_file(serving, basis + own.key + string_at(response, "/certificate"));
+    return renew_derived(view, hosts::kServingPath, worker_file("pki/serving.pem"));
+}
+
+base::Status renew_dns_credentials(const WorkerView& view) {
+    const std::string directory = worker_file(kDnsCredentials);
+    TRY_VOID(update_file(directory + "/ca.crt", view.cluster.ca));
+    TRY_VOID(update_file(directory + "/kubeconfig", worker_kubeconfig(directory)));
+    if (view.cluster.revision >= 1)
+        return renew_derived(view, hosts::kDnsClientPath, directory + "/node.pem");
+    TRY(const std::string own, base::read_file(worker_file("pki/node.pem")));
+    return update_file(directory + "/node.pem", own);
 }
 
 }  // namespace tools

@@ -16,4 +16,8 @@ base::Result<std::string> request_node_certificate(const ApiEndpoint& api, const
 // also for a new address.
 base::Status renew_node_certificates(const WorkerView& view);
 
+// Gives CoreDNS its own certificate in kDnsCredentials, which it renews with the node's. It has the
+// node's until the control plane can issue one.
+base::Status renew_dns_credentials(const WorkerView& view);
+
 }  // namespace tools

@@ -1,6 +1,7 @@
 #include "hosts/worker/programs.h"
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include <sstream>
 
@@ -18,7 +19,7 @@ constexpr const char* kPauseImage = "registry.k8s.io/pause:3.10.2";
 constexpr const char* kContainerdConfig = R"(version = {version}
 root = "{state}/containerd/root"
 state = "{run}/containerd"
-imports = ["{etc}/containerd.d/*.toml"]
+imports = ["{drop_ins}/*.toml"]
 disabled_plugins = ["io.containerd.internal.v1.opt", "io.containerd.nri.v1.nri"]
 [grpc]
 address = "{socket}"
@@ -40,7 +41,8 @@ use_local_image_pull = true
 cni.bin_dirs = [{first_cni}, {cni}]
 )";
 
-constexpr const char* kContainerdRuntime = R"(disable_apparmor = {no_apparmor}
+constexpr const char* kContainerdRuntime = R"(cni.conf_dir = {cni_files}
+disable_apparmor = {no_apparmor}
 restrict_oom_score_adj = {restrict_oom}
 containerd.runtimes.runc.runtime_type = "io.containerd.runc.v2"
 containerd.runtimes.runc.options.BinaryName = {runc}
@@ -71,16 +73,17 @@ clientConnection: {{kubeconfig: {state}/pki/kubeconfig}}
 mode: nftables
 clusterCIDR: {pods}
 conntrack: {{maxPerCore: 0}}
+nodePortAddresses: [{node_ports}]
 )";
 
 constexpr const char* kCorefile = R"(. {{
     bind {dns}
     kubernetes {domain} in-addr.arpa ip6.arpa {{
-        kubeconfig {state}/pki/kubeconfig node
+        kubeconfig {pki}/kubeconfig node
         pods insecure
         fallthrough in-addr.arpa ip6.arpa
     }}
-    import {etc}/coredns.d/*.conf
+    import {drop_ins}/*.conf
     {forward}
     cache 30
     errors
@@ -112,23 +115,23 @@ table ip coxswain {{
 
 // No pod outlives a reboot, so no address should. Left to itself, portmap prefers iptables,
 // whose shared tables coxctl leave cannot delete.
-constexpr const char* kCniList = R"({{"cniVersion": "1.0.0", "name": "coxswain", "plugins": [
-  {{"type": "ptp", "mtu": {}, "ipam": {{"type": "host-local", "dataDir": "{}/addresses",
-    "ranges": [[{{"subnet": {}}}]], "routes": [{{"dst": "0.0.0.0/0"}}]}}}},
-  {{"type": "portmap", "backend": "nftables", "capabilities": {{"portMappings": true}}}}]}}
-)";
+constexpr const char* kCniNetwork = R"("cniVersion": "1.0.0", "name": "coxswain")";
+constexpr const char* kCniPtp = R"("type": "ptp", "mtu": {}, "ipam": {{"type": "host-local",
+    "dataDir": "{}/addresses", "ranges": [[{{"subnet": {}}}]], "routes": [{{"dst": "0.0.0.0/0"}}]}})";
+constexpr const char* kCniPortmap =
+    R"("type": "portmap", "backend": "nftables", "capabilities": {"portMappings": true})";
+
+std::string ptp_fields(const std::string& node_cidr, int mtu) {
+    constexpr int kVxlanOverhead = 50;
+    return fmt::format(kCniPtp, mtu - kVxlanOverhead, kWorkerRun, api::json_quote(node_cidr));
+}
 
 // Replaces the names that the templates share, and those in `more`.
 template <class... More>
 std::string fill(const std::string& text, const ClusterProfile& cluster, const More&... more) {
     return fmt::format(fmt::runtime(text), fmt::arg("state", kWorkerState),
-                       fmt::arg("run", kWorkerRun), fmt::arg("etc", kWorkerDirectory),
-                       fmt::arg("dns", cluster.dns_address), fmt::arg("domain", cluster.domain),
-                       more...);
-}
-
-std::string drop_ins(const char* program) {
-    return fmt::format("{}/{}.d", kWorkerDirectory, program);
+                       fmt::arg("run", kWorkerRun), fmt::arg("dns", cluster.dns_address),
+                       fmt::arg("domain", cluster.domain), more...);
 }
 
 // Of a line of resolv.conf, or "".
@@ -140,12 +143,26 @@ std::string nameserver_in(const std::string& line) {
 
 }  // namespace
 
+std::string active_drop_ins(const std::string& program) {
+    return worker_file(program + "/drop-ins");
+}
+
+std::vector<std::string> nameservers_in(const std::string& resolv_conf) {
+    std::vector<std::string> out;
+    std::istringstream lines(resolv_conf);
+    for (std::string line; std::getline(lines, line);)
+        if (const std::string ip = nameserver_in(line); api::read_ip(ip)) out.push_back(ip);
+    return out;
+}
+
 ProgramPlan plan_containerd(const WorkerView& view) {
     const HostFacts& host = view.host;
     const std::string usual = "/opt/cni/bin";
     const std::string cni = host.programs.contains("ptp")
                                 ? std::filesystem::path(host.program("ptp")).parent_path().string()
                                 : usual;
+    const std::filesystem::path cni_file =
+        view.cluster.is_built_in() ? kOwnCniConfig : kSharedCniConfig;
     return {"containerd",
             {host.program("containerd"), "--config", worker_file("containerd/config")},
             fill(std::string(kContainerdConfig) +
@@ -156,47 +173,59 @@ ProgramPlan plan_containerd(const WorkerView& view) {
                  fmt::arg("snapshotter", host.has_overlayfs ? "overlayfs" : "native"),
                  fmt::arg("first_cni", api::json_quote(view.cluster.is_built_in() ? cni : usual)),
                  fmt::arg("cni", api::json_quote(view.cluster.is_built_in() ? usual : cni)),
+                 fmt::arg("cni_files", api::json_quote(cni_file.parent_path().string())),
+                 fmt::arg("drop_ins", active_drop_ins("containerd")),
                  fmt::arg("no_apparmor", host.lacks_apparmor_parser),
                  fmt::arg("restrict_oom", !host.may_lower_oom_score),
                  fmt::arg("runc", api::json_quote(host.program("runc"))),
                  fmt::arg("systemd", host.uses_systemd_cgroups)),
-            {drop_ins("containerd")}};
+            {}};
 }
 
 ProgramPlan plan_kubelet(const WorkerView& view) {
-    return {"kubelet",
-            {view.host.program("kubelet"), "--config=" + worker_file("kubelet/config"),
-             "--config-dir=" + drop_ins("kubelet"), "--kubeconfig=" + worker_file("pki/kubeconfig"),
-             "--hostname-override=" + view.config.name, "--node-ip=" + view.address,
-             fmt::format("--node-labels={}=true", api::kWorkerLabel)},
-            fill(kKubeletConfig, view.cluster,
-                 fmt::arg("runtime", api::json_quote("unix://" + view.config.runtime())),
-                 fmt::arg("driver", view.host.uses_systemd_cgroups ? "systemd" : "cgroupfs")),
-            {worker_file("pki"), drop_ins("kubelet")}};
+    return {
+        "kubelet",
+        {view.host.program("kubelet"), "--config=" + worker_file("kubelet/config"),
+         "--config-dir=" + active_drop_ins("kubelet"),
+         "--kubeconfig=" + worker_file("pki/kubeconfig"), "--hostname-override=" + view.config.name,
+         "--node-ip=" + view.address, fmt::format("--node-labels={}=true", api::kWorkerLabel)},
+        fill(kKubeletConfig, view.cluster,
+             fmt::arg("runtime", api::json_quote("unix://" + view.config.runtime())),
+             fmt::arg("driver", view.host.uses_systemd_cgroups ? "systemd" : "cgroupfs")),
+        {worker_file("pki")}};
 }
 
 ProgramPlan plan_kube_proxy(const WorkerView& view) {
+    std::vector<std::string> node_ports = view.cluster.node_port_addresses;
+    for (std::string& cidr : node_ports)
+        cidr = api::json_quote(cidr);
     return {
         "kube-proxy",
         {view.host.program("kube-proxy"), "--config=" + worker_file("kube-proxy/config"),
          "--hostname-override=" + view.config.name},
-        fill(kProxyConfig, view.cluster, fmt::arg("pods", api::json_quote(view.cluster.pod_cidr))),
+        fill(kProxyConfig, view.cluster, fmt::arg("pods", api::json_quote(view.cluster.pod_cidr)),
+             fmt::arg("node_ports", fmt::to_string(fmt::join(node_ports, ", ")))),
         {worker_file("pki")}};
 }
 
 // It runs on the host's network, so a resolver on loopback is no loop.
 ProgramPlan plan_coredns(const WorkerView& view) {
     std::string servers;
-    std::istringstream lines(view.resolv_conf);
-    for (std::string line; std::getline(lines, line);)
-        if (const std::string ip = nameserver_in(line);
-            api::read_ip(ip) && ip != view.cluster.dns_address)
-            servers += " " + ip;
+    for (const std::string& ip : nameservers_in(view.resolv_conf))
+        if (ip != view.cluster.dns_address) servers += " " + ip;
+    // The way to the program's directory may be open only to root.
+    const std::filesystem::path program = view.host.coredns_file;
+    const std::string user = std::to_string(kDnsUser), only_port_53 = "=-all,+net_bind_service";
     return {"coredns",
-            {view.host.program("coredns"), "-conf", worker_file("coredns/config")},
-            fill(kCorefile, view.cluster,
+            {"env", "-C", program.parent_path(), view.host.program("setpriv"), "--reuid=" + user,
+             "--regid=" + user, "--clear-groups", "--no-new-privs", "--bounding-set" + only_port_53,
+             "--inh-caps" + only_port_53, "--ambient-caps" + only_port_53,
+             "./" + program.filename().string(), "-conf", worker_file("coredns/config")},
+            fill(kCorefile, view.cluster, fmt::arg("pki", worker_file(kDnsCredentials)),
+                 fmt::arg("drop_ins", active_drop_ins("coredns")),
                  fmt::arg("forward", servers.empty() ? "" : "forward ." + servers)),
-            {worker_file("pki"), drop_ins("coredns")}};
+            {worker_file(kDnsCredentials)},
+            kDnsUser};
 }
 
 ProgramPlan plan_flannel(const WorkerView& view) {
@@ -212,7 +241,7 @@ ProgramPlan plan_flannel(const WorkerView& view) {
         {worker_file("pki")}};
 }
 
-std::string worker_kubeconfig() {
+std::string worker_kubeconfig(const std::string& directory) {
     return fmt::format(R"(apiVersion: v1
 kind: Config
 current-context: node
@@ -220,7 +249,7 @@ contexts: [{{name: node, context: {{cluster: node, user: node}}}}]
 clusters: [{{name: node, cluster: {{server: "{0}", certificate-authority: {1}/ca.crt}}}}]
 users: [{{name: node, user: {{client-certificate: {1}/node.pem, client-key: {1}/node.pem}}}}]
 )",
-                       kBalancerUrl, worker_file("pki"));
+                       kBalancerUrl, directory);
 }
 
 std::string pod_resolv_conf(const WorkerView& view) {
@@ -238,8 +267,12 @@ std::string pod_resolv_conf(const WorkerView& view) {
 }
 
 std::string cni_config(const std::string& node_cidr, int mtu) {
-    constexpr int kVxlanOverhead = 50;
-    return fmt::format(kCniList, mtu - kVxlanOverhead, kWorkerRun, api::json_quote(node_cidr));
+    return fmt::format("{{{}, \"plugins\": [\n  {{{}}},\n  {{{}}}]}}\n", kCniNetwork,
+                       ptp_fields(node_cidr, mtu), kCniPortmap);
+}
+
+std::string ptp_config(const std::string& node_cidr, int mtu) {
+    return fmt::format("{{{}, {}}}\n", kCniNetwork, ptp_fields(node_cidr, mtu));
 }
 
 std::string nftables_rules(const ClusterProfile& cluster) {

@@ -20,7 +20,11 @@ struct ProgramPlan {
     std::string config;  // the file "config" in that directory
     // The files and directories that it reads only at its start.
     std::vector<std::string> inputs;
+    unsigned group = 0;  // that must be able to read that directory
 };
+
+// The copy of the operator's drop-ins that a program reads. The Supervisor keeps it.
+std::string active_drop_ins(const std::string& program);
 
 // In the order in which they stop.
 inline constexpr const char* kProgramNames[] = {"kubelet", "kube-proxy", "flanneld", "coredns",
@@ -32,12 +36,15 @@ ProgramPlan plan_kube_proxy(const WorkerView& view);
 ProgramPlan plan_coredns(const WorkerView& view);
 ProgramPlan plan_flannel(const WorkerView& view);
 
-// For all of them: the node's certificate, and the balancer.
-std::string worker_kubeconfig();
+// For the balancer, with ca.crt and node.pem in `directory`.
+std::string worker_kubeconfig(const std::string& directory);
+std::vector<std::string> nameservers_in(const std::string& resolv_conf);
 // For pods with the DNS policy Default, which cannot reach a resolver on the host's loopback.
 std::string pod_resolv_conf(const WorkerView& view);
 // `mtu` is that of the host's interface.
 std::string cni_config(const std::string& node_cidr, int mtu);
+// What a runtime passes to the first plugin of that list.
+std::string ptp_config(const std::string& node_cidr, int mtu);
 // Replaces the table "coxswain" atomically.
 std::string nftables_rules(const ClusterProfile& cluster);
 

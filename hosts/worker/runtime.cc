@@ -3,6 +3,7 @@
 #include <google/protobuf/unknown_field_set.h>
 #include <unistd.h>
 
+#include "api/codec/json.h"
 #include "base/blocking.h"
 #include "base/file.h"
 #include "hosts/system/progress.h"
@@ -39,21 +40,51 @@ base::Result<std::vector<std::string>> first_field(const std::string& message) {
     return out;
 }
 
+std::vector<std::string> images_command(const WorkerView& view, const char* verb,
+                                        const char* flag) {
+    return {view.host.program("ctr"),
+            "--address",
+            view.config.runtime(),
+            "--namespace=k8s.io",
+            "images",
+            verb,
+            flag};
+}
+
+// The program that decompresses it, "cat" for a plain archive, or "" for another file.
+std::string_view reader_of(const std::string& file) {
+    if (file.ends_with(".tar.gz") || file.ends_with(".tgz")) return "gzip -dc";
+    if (file.ends_with(".tar.zst")) return "zstd -dc";
+    return file.ends_with(".tar") ? "cat" : "";
+}
+
 base::Status import_archive(const WorkerView& view, const std::string& file) {
     constexpr int kSeconds = 1800;
     say("importing {}", file);
-    std::vector<std::string> command{view.host.program("ctr"),
-                                     "--address",
-                                     view.config.runtime(),
-                                     "--namespace=k8s.io",
-                                     "images",
-                                     "import",
-                                     "--no-unpack"};
+    std::vector<std::string> command = images_command(view, "import", "--no-unpack");
+    command.insert(command.begin(),
+                   {"sh", "-c", fmt::format(R"({} <"$0" | "$@" -)", reader_of(file)), file});
     if (!view.host.has_containerd_1)
         command.insert(command.end(), {"--local", "--label=io.cri-containerd.pinned=pinned"});
-    command.push_back(file);
     const auto done = run_tool(command, kSeconds);
     return done ? base::Status() : done.error().with_context("cannot import " + file);
+}
+
+// From the index of Docker's format or of OCI's. Docker's names may lack the registry.
+std::vector<std::string> image_names_in(const std::string& file) {
+    const auto index = [&](const char* name) {
+        return api::parse_json(run_tool({"tar", "-xOf", file, name}).value_or(""))
+            .value_or(nullptr);
+    };
+    std::vector<std::string> out;
+    for (const auto& image : array_at(index("manifest.json"), ""))
+        for (const auto& tag : array_at(image, "/RepoTags"))
+            out.push_back(string_at(tag, ""));
+    if (out.empty())
+        for (const auto& image : array_at(index("index.json"), "/manifests"))
+            out.push_back(string_at(image, "/annotations/io.containerd.image.name"));
+    std::erase(out, "");
+    return out;
 }
 
 }  // namespace
@@ -94,8 +125,16 @@ void unlink_default_runtime() {
         ::rmdir((link.parent_path() / name).c_str());
 }
 
-base::Status import_images(const WorkerView& view) {
+base::Status ImageImporter::import_missing(const WorkerView& view) {
     if (view.config.runtime().find("containerd") == std::string::npos) return {};
+    const auto now = std::chrono::steady_clock::now();
+    const bool has_list = listed_ == base::SteadyTime() || now > listed_ + std::chrono::minutes(1);
+    TRY(const std::string list, has_list ? run_tool(images_command(view, "list", "--quiet")) : "");
+    if (has_list) listed_ = now;
+    const auto is_missing = [present = "\n" + list + "\n"](const std::string& name) {
+        return present.find("\n" + name + "\n") == present.npos &&
+               present.find("/" + name + "\n") == present.npos;
+    };
     const std::string record = worker_file("containerd/imported");
     const std::string before = base::read_file(record).value_or("");
     std::string imported;
@@ -104,10 +143,14 @@ base::Status import_images(const WorkerView& view) {
     directories.emplace_back(kWorkerState);
     for (const std::string& directory : directories)
         for (const auto& file : entries_of(directory + "/images")) {
-            if (file.extension() != ".tar") continue;
+            if (reader_of(file).empty()) continue;
             const std::string stamp = stamp_of(file);
-            const auto done =
-                before.find(stamp) != before.npos ? base::Status() : import_archive(view, file);
+            bool is_imported = before.find(stamp) != before.npos;
+            if (is_imported && has_list) {
+                if (!names_.contains(stamp)) names_[stamp] = image_names_in(file);
+                is_imported = std::ranges::none_of(names_[stamp], is_missing);
+            }
+            const auto done = is_imported ? base::Status() : import_archive(view, file);
             if (done)
                 imported += stamp;
             else

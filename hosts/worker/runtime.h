@@ -16,8 +16,16 @@ base::Status link_default_runtime();
 // Removes that link, and the shims' directories beside it if they are empty.
 void unlink_default_runtime();
 
-// Imports the new and changed archives of the package and of images/ in kWorkerState, and pins
-// their images. A bad archive does not hold up the others.
-base::Status import_images(const WorkerView& view);
+// Imports the archives of the package and of images/ in kWorkerState, and pins their images.
+class ImageImporter {
+  public:
+    // Those that are new or changed, or of which containerd lacks an image. A bad archive does not
+    // hold up the others.
+    base::Status import_missing(const WorkerView& view);
+
+  private:
+    std::map<std::string, std::vector<std::string>> names_;  // of the images, by an archive's stamp
+    base::SteadyTime listed_;  // when containerd was last asked for its images
+};
 
 }  // namespace tools

@@ -5,7 +5,6 @@
 #include <unistd.h>
 
 #include "api/codec/yaml.h"
-#include "api/names.h"
 #include "api/worker_names.h"
 #include "base/file.h"
 #include "hosts/keys/api_names.h"
@@ -17,8 +16,10 @@
 #include "hosts/worker/balancer.h"
 #include "hosts/worker/host_network.h"
 #include "hosts/worker/node_credentials.h"
+#include "hosts/worker/pod_probe.h"
 #include "hosts/worker/runtime.h"
 #include "hosts/worker/supervisor.h"
+#include "hosts/worker/volumes.h"
 
 namespace tools {
 
@@ -29,11 +30,22 @@ namespace {
 
 volatile std::sig_atomic_t g_worker_stops = 0;
 
-// systemd-resolved's own list has the servers behind its stub, which pods cannot reach.
-std::string host_resolv_conf() {
-    std::string text = base::read_file("/etc/resolv.conf").value_or("");
-    if (text.find("127.0.0.53") == text.npos) return text;
-    return base::read_file("/run/systemd/resolve/resolv.conf").value_or(text);
+// For a profile that would replace the one that works.
+base::Status try_profile(const ClusterProfile& next, std::vector<std::string> servers) {
+    ApiEndpoint api = node_api();
+    api.tls.ca = net::PemSource::from_text(next.ca);
+    api.timeout = 2s;
+    base::Status out;
+    std::ranges::copy(next.servers, std::back_inserter(servers));
+    for (const std::string& server : servers) {
+        api.url = "https://" + server;
+        const auto again = fetch_profile(api);
+        if (again) return {};
+        out = again.error();
+    }
+    return out.error().with_context(
+        "The ConfigMap coxswain-workers leads to no API server, so the previous one stays in "
+        "effect");
 }
 
 class WorkerService {
@@ -51,6 +63,9 @@ class WorkerService {
             const bool has_network = step("network", 30s, [this] { return set_up_network(view_); });
             run_kubelet();
             step("node", 5s, [this] { return follow_node(); });
+            // A kubelet registers its Node only once.
+            if (lacks_node_) repair("node", 60s, [this] { return supervisor_.stop("kubelet"); });
+            step("disk", 15s, [] { return check_volume_space(api::kLocalVolumes); });
             if (!node_.is_null() && run(plan_kube_proxy(view_)))
                 step("services", 10s, [this] { return keep_service_rules(); });
             if (has_network && view_.cluster.is_built_in()) run_pod_network();
@@ -66,6 +81,7 @@ class WorkerService {
         base::SteadyTime due;
         base::Millis retry{0};
         std::string problem;
+        base::SteadyTime tolerated_since;  // its last success or repair
     };
 
     // Runs `work` once in each `period`, and sooner after a failure. Returns whether its last run
@@ -73,6 +89,7 @@ class WorkerService {
     bool step(const std::string& name, base::Millis period,
               const std::function<base::Status()>& work) {
         Step& state = steps_[name];
+        if (state.problem.empty()) state.tolerated_since = std::chrono::steady_clock::now();
         if (std::chrono::steady_clock::now() >= state.due && g_worker_stops == 0) {
             const base::Status done = work();
             std::string problem = done ? "" : done.error().message;
@@ -85,6 +102,17 @@ class WorkerService {
         return state.problem.empty();
     }
 
+    // Runs `cure` each time that the step has failed for another `patience`.
+    void repair(const std::string& name, base::Millis patience,
+                const std::function<base::Status()>& cure) {
+        Step& state = steps_[name];
+        const auto now = std::chrono::steady_clock::now();
+        if (state.problem.empty() || now < state.tolerated_since + patience) return;
+        say("{}: repairing", name);
+        if (const auto done = cure(); !done) say("{}: {}", name, done.error().message);
+        state.tolerated_since = now;
+    }
+
     void make_all_due() {
         for (auto& [name, state] : steps_)
             state.due = {};
@@ -92,6 +120,15 @@ class WorkerService {
 
     bool run(const ProgramPlan& plan) {
         return step(plan.name, 0s, [&] { return supervisor_.keep_running(plan, view_.host); });
+    }
+
+    // Those that no profile can take away.
+    std::vector<std::string> own_servers() const {
+        std::vector<std::string> out = view_.config.servers;
+        // It comes first, because the Node should have the member's address.
+        if (const auto member = MasterHost::open(view_.config.host_directory))
+            out.insert(out.begin(), member->api_url().substr(std::strlen("https://")));
+        return out;
     }
 
     base::Status read_host() {
@@ -103,10 +140,7 @@ class WorkerService {
             !api::release_of_version(view_.host.kubelet_version))
             view_.host = inspect_host(view_.config);
 
-        std::vector<std::string> servers = view_.config.servers;
-        // It comes first, because the Node should have the member's address.
-        if (const auto member = MasterHost::open(view_.config.host_directory))
-            servers.insert(servers.begin(), member->api_url().substr(std::strlen("https://")));
+        std::vector<std::string> servers = own_servers();
         std::ranges::copy(view_.cluster.servers, std::back_inserter(servers));
         balancer_.set_servers(servers);
         std::string address = view_.config.address;
@@ -120,7 +154,7 @@ class WorkerService {
 
         view_.resolv_conf = host_resolv_conf();
         TRY_VOID(base::make_directories(std::string(kWorkerDirectory) + "/kubelet.d"));
-        TRY_VOID(update_file(worker_file("pki/kubeconfig"), worker_kubeconfig()));
+        TRY_VOID(update_file(worker_file("pki/kubeconfig"), worker_kubeconfig(worker_file("pki"))));
         return update_file(worker_file("resolv.conf"), pod_resolv_conf(view_));
     }
 
@@ -130,12 +164,16 @@ class WorkerService {
             return cluster.error().with_context(fmt::format(
                 "cannot use the API servers {}", fmt::join(view_.cluster.servers, ", ")));
         if (*cluster == view_.cluster) return {};
+        if (cluster->ca != view_.cluster.ca || cluster->servers != view_.cluster.servers)
+            TRY_VOID(try_profile(*cluster, own_servers()));
         TRY_VOID(save_profile(*cluster));
         view_.cluster = *cluster;
         make_all_due();
         if (cluster->is_built_in()) return {};
-        for (const char* name : {"coredns", "dns", "cni", "peers", "flanneld", "overlay"})
+        for (const char* name : {"dns-certificate", "coredns", "dns", "cni", "forwarding", "pods",
+                                 "peers", "flanneld", "overlay"})
             steps_.erase(name);
+        probe_ = nullptr;
         TRY_VOID(supervisor_.stop("coredns"));
         return supervisor_.stop("flanneld");
     }
@@ -146,7 +184,7 @@ class WorkerService {
             step("socket", 30s, link_default_runtime);
         }
         if (!step("runtime", 10s, [this] { return probe_runtime(view_.config.runtime()); })) return;
-        step("images", 5s, [this] { return import_images(view_); });
+        step("images", 5s, [this] { return images_.import_missing(view_); });
         // After an upgrade that came too early, the previous kubelet keeps running.
         if (step("version", 0s, [this] { return check_kubelet(view_.host, view_.cluster); }) &&
             !stamp_of(worker_file("pki/serving.pem")).empty())
@@ -164,34 +202,77 @@ class WorkerService {
     }
 
     void run_pod_network() {
-        run(plan_coredns(view_));
+        step("dns-certificate", 60s, [this] { return renew_dns_credentials(view_); });
+        if (!stamp_of(worker_file(kDnsCredentials) + "/node.pem").empty()) run(plan_coredns(view_));
         step("dns", 10s, [this] { return probe_dns(view_.cluster); });
+        // Without the API, a new process would not even have the names that this one has cached.
+        if (steps_["cluster"].problem.empty())
+            repair("dns", 30s, [this] { return supervisor_.repair("coredns"); });
         const std::string cidr = string_at(node_, "/spec/podCIDR");
         if (cidr.empty()) return;
-        step("cni", 5s, [&]() -> base::Status {
-            TRY(const int mtu, mtu_at(view_.address));
-            return update_file(kCniConfig, cni_config(cidr, mtu));
-        });
-        step("peers", has_had_peer_ ? 30s : 3s, [this] { return find_peer(); });
+        if (step("cni", 5s, [&] { return set_up_cni(cidr); }) && probe_ != nullptr) probe_pods();
+        step("peers", has_had_peer_ ? 15s : 3s, [this] { return find_peers(); });
         // A single node needs no overlay, and saves its memory.
         if (!has_had_peer_) return;
         ProgramPlan flannel = plan_flannel(view_);
         // A new Node object lacks flannel's annotations.
         flannel.command.insert(flannel.command.begin() + 1,
                                "NODE_UID=" + string_at(node_, "/metadata/uid"));
-        if (!run(flannel)) return;
+        if (!run(flannel) || probe_ == nullptr) return;
         step("overlay", 15s, [this]() -> base::Status {
             TRY_VOID(tune_vxlan());
-            return probe_overlay(peer_);
+            return probe_->reaches_nodes(peers_);
+        });
+        // A new process restores its interface and its routes.
+        repair("overlay", 5min, [this] { return supervisor_.stop("flanneld"); });
+    }
+
+    base::Status set_up_cni(const std::string& cidr) {
+        TRY(const int mtu, mtu_at(view_.address));
+        TRY_VOID(update_file(view_.config.cni_file(), cni_config(cidr, mtu)));
+        // Earlier releases put it there.
+        if (view_.config.cni_file() != kSharedCniConfig) ::unlink(kSharedCniConfig);
+        const std::string cni = ptp_config(cidr, mtu);
+        if (probe_ != nullptr && probe_->cni() == cni) return {};
+        probe_ = nullptr;
+        TRY(probe_, PodProbe::open(view_.host, cni));
+        return {};
+    }
+
+    void probe_pods() {
+        if (!step("forwarding", 15s, [this] { return probe_->reaches_pod(view_.cluster); }))
+            return repair("forwarding", 5s, [this] {
+                allow_forwarding(view_);
+                return base::Status();
+            });
+        step("pods", 15s, [this] { return probe_as_pod(); });
+        repair("pods", 60s, [this] {
+            make_all_due();
+            probe_ = nullptr;
+            return supervisor_.stop("kube-proxy");
         });
     }
 
-    base::Status find_peer() {
-        TRY(const json::value list,
-            node_api().call("GET", "/api/v1/nodes?limit=1&fieldSelector=" +
-                                       net::percent_encode("metadata.name!=" + view_.config.name)));
-        peer_ = value_at(list, "/items/0");
-        has_had_peer_ = has_had_peer_ || !peer_.is_null();
+    base::Status probe_as_pod() const {
+        TRY_VOID(probe_->resolves_names(view_.cluster));
+        // Without the API, that Service has nothing to offer, and another step says so.
+        if (steps_.at("cluster").problem.empty()) TRY_VOID(probe_->reaches_service(view_.cluster));
+        return probe_->has_egress(view_);
+    }
+
+    // One page of the other Nodes in each call. It stays on a page that has an unreachable one.
+    base::Status find_peers() {
+        const std::string page = steps_["overlay"].problem.empty() ? next_page_ : page_;
+        const auto list = node_api().call(
+            "GET",
+            "/api/v1/nodes?limit=10&continue=" + net::percent_encode(page) +
+                "&fieldSelector=" + net::percent_encode("metadata.name!=" + view_.config.name));
+        // The token may have expired.
+        page_ = list ? page : "";
+        next_page_ = list ? string_at(*list, "/metadata/continue") : "";
+        if (!list) return list.error();
+        peers_ = array_at(*list, "/items");
+        has_had_peer_ = has_had_peer_ || !peers_.empty();
         return {};
     }
 
@@ -206,12 +287,16 @@ class WorkerService {
 
     base::Status follow_node() {
         const auto node = node_api().call("GET", node_path());
-        if (!node && node.error().code == base::Code::kNotFound)
+        lacks_node_ = !node && node.error().code == base::Code::kNotFound;
+        if (lacks_node_)
             return base::not_found("The kubelet has not registered the Node. Read " +
                                    worker_file("kubelet/log") + ".");
         TRY(node_, node);
         json::object responses;
-        base::Status served = serve_volumes(node_, api::kLocalVolumes, &responses);
+        const auto read_volume = [](const std::string& name) {
+            return node_api().call("GET", "/api/v1/persistentvolumes/" + name);
+        };
+        base::Status served = serve_volumes(node_, read_volume, api::kLocalVolumes, &responses);
         TRY_VOID(annotate(responses));
         if (view_.cluster.is_built_in() && string_at(node_, "/spec/podCIDR").empty())
             return base::unavailable("The Node has no pod CIDR. Check that cluster-cidr has room.");
@@ -248,8 +333,12 @@ class WorkerService {
     Supervisor supervisor_;
     std::map<std::string, Step> steps_;
     std::string programs_stamp_;
-    json::value node_;  // null until it has been read
-    json::value peer_;  // any other Node
+    json::value node_;              // null until it has been read
+    json::array peers_;             // some other Nodes
+    std::string page_, next_page_;  // the continue tokens before and after those
+    ImageImporter images_;
+    std::unique_ptr<PodProbe> probe_;
+    bool lacks_node_ = false;
     bool has_had_peer_ = false;
     bool has_service_rules_ = false;
 };
@@ -272,33 +361,7 @@ base::Result<bool> serve_until_stopped(const std::string& program) {
     return false;
 }
 
-base::Status serve_volume(const std::string& path, const json::value& order) {
-    if (order == api::kDeleteVolume) return remove_tree(path);
-    if (order != api::kKeepVolume || ::access(path.c_str(), F_OK) == 0) return {};
-    // Any user of the pod may write. On the host, its parent keeps others out.
-    const mode_t mask = ::umask(0);
-    const int error = ::mkdir(path.c_str(), 0777) == 0 ? 0 : errno;
-    ::umask(mask);
-    return error == 0 ? base::Status() : base::errno_error(error, path);
-}
-
 }  // namespace
-
-base::Status serve_volumes(const json::value& node, const std::string& directory,
-                           json::object* annotations) {
-    base::Status out;
-    for (const auto& [key, order] : object_at(node, "/metadata/annotations")) {
-        if (!key.starts_with(api::kVolumeAnnotation)) continue;
-        const std::string name = key.substr(api::kVolumeAnnotation.size());
-        if (!name.starts_with("pvc-") || !api::bad_dns1123_label(name).empty()) continue;
-        TRY_VOID(base::make_directories(directory, 0700));
-        if (auto done = serve_volume(directory + "/" + name, order); !done)
-            out = std::move(done);
-        else if (order == api::kDeleteVolume)
-            (*annotations)[key] = api::kVolumeDeleted;
-    }
-    return out;
-}
 
 base::Result<ClusterProfile> read_saved_profile() {
     TRY(const std::string text, base::read_file(worker_file("profile")));

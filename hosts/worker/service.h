@@ -15,9 +15,4 @@ base::Status serve_worker();
 base::Result<ClusterProfile> read_saved_profile();
 base::Status save_profile(const ClusterProfile& cluster);
 
-// Does what the annotations of `node` say about the local volumes in `directory`, and adds the
-// responses to `annotations`. One volume's failure does not hold up the others.
-base::Status serve_volumes(const boost::json::value& node, const std::string& directory,
-                           boost::json::object* annotations);
-
 }  // namespace tools

@@ -2,6 +2,8 @@
 
 #include <fmt/format.h>
 #include <sys/stat.h>
+#include <unistd.h>
+
 #include <csignal>
 
 #include "base/file.h"
@@ -19,6 +21,59 @@ std::string path_variable(const HostFacts& host) {
         if (host.programs.contains(name))
             out += fs::path(host.program(name)).parent_path().string() + ":";
     return out + "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
+}
+
+std::string operators_drop_ins(const std::string& program) {
+    return fmt::format("{}/{}.d", kWorkerDirectory, program);
+}
+
+base::Status move_directory(const std::string& from, const std::string& to) {
+    TRY_VOID(remove_tree(to));
+    return std::rename(from.c_str(), to.c_str()) == 0 ? base::Status()
+                                                      : base::errno_error(errno, from);
+}
+
+// The copy from before a trial has this suffix, and so has the mark of a failed one.
+constexpr const char *kPrevious = ".previous", *kRejected = ".rejected";
+
+// Begins a trial if the operator has changed them. A failure leaves the active ones as they are.
+base::Status follow_drop_ins(const std::string& program) {
+    const std::string source = operators_drop_ins(program), active = active_drop_ins(program);
+    const std::string stamp = stamp_of(source), next = active + ".next";
+    std::error_code ec;
+    if (const auto tried = base::read_file(active + ".stamp");
+        tried && *tried == stamp && fs::exists(active, ec))
+        return {};
+    TRY_VOID(remove_tree(next));
+    TRY_VOID(base::make_directories(next));
+    if (fs::exists(source, ec)) fs::copy(source, next, fs::copy_options::recursive, ec);
+    if (ec) return base::errno_error(ec.value(), "copy " + source);
+    // A trial that has not ended has proven nothing.
+    if (fs::exists(active, ec) && !fs::exists(active + kPrevious, ec))
+        TRY_VOID(move_directory(active, active + kPrevious));
+    TRY_VOID(move_directory(next, active));
+    TRY_VOID(remove_tree(active + kRejected));
+    return update_file(active + ".stamp", stamp);
+}
+
+base::Status reject_drop_ins(const std::string& program) {
+    const std::string active = active_drop_ins(program);
+    if (std::error_code ec; !fs::exists(active + kPrevious, ec)) return {};
+    TRY_VOID(move_directory(active + kPrevious, active));
+    return update_file(active + kRejected, "");
+}
+
+base::Status share_with(unsigned group, const std::string& directory) {
+    std::error_code ec;
+    fs::permissions(kWorkerState, fs::perms::others_exec, fs::perm_options::add, ec);
+    for (const fs::path& path : entries_of(directory)) {
+        const bool is_directory = fs::is_directory(path, ec);
+        if (::chown(path.c_str(), 0, group) != 0 ||
+            ::chmod(path.c_str(), is_directory ? 0750 : 0640) != 0)
+            return base::errno_error(errno, path.string());
+        if (is_directory) TRY_VOID(share_with(group, path));
+    }
+    return {};
 }
 
 }  // namespace
@@ -43,19 +98,38 @@ base::Status Supervisor::keep_running(const ProgramPlan& plan, const HostFacts& 
     if (!host.programs.contains(plan.name))
         return base::not_found(plan.name + " is missing. Install the package coxswain-node.");
     SupervisedDaemon& program = daemon(plan.name);
-    std::string stamp = fmt::format("{}\n{}{}", fmt::join(plan.command, " "), plan.config,
-                                    stamp_of(host.program(plan.name)));
+    const std::string drop_ins = active_drop_ins(plan.name);
+    if (program.keeps_exiting()) TRY_VOID(reject_drop_ins(plan.name));
+    const base::Status followed = follow_drop_ins(plan.name);
+    std::string stamp = fmt::format("{}\n{}{}{}", fmt::join(plan.command, " "), plan.config,
+                                    stamp_of(host.program(plan.name)), stamp_of(drop_ins));
     for (const std::string& input : plan.inputs)
         stamp += stamp_of(input);
     if (base::read_file(program.path("stamp")).value_or("") != stamp) {
         // First, so that a full disk stops nothing.
         TRY_VOID(update_file(program.path("config"), plan.config));
+        if (plan.group != 0) TRY_VOID(share_with(plan.group, worker_file(plan.name)));
         TRY_VOID(update_file(program.path("stamp"), stamp));
         TRY_VOID(stop(plan.name));
     }
     TRY_VOID(program.keep_running({plan.command, {{"PATH", path_variable(host)}}}));
-    if (!program.keeps_exiting()) return {};
-    return base::unavailable(fmt::format("{} keeps exiting. Read {}.", plan.name, program.log()));
+    if (program.keeps_exiting())
+        return base::unavailable(
+            fmt::format("{} keeps exiting. Read {}.", plan.name, program.log()));
+    TRY_VOID(followed);
+    if (::access((drop_ins + kRejected).c_str(), F_OK) == 0)
+        return base::unavailable(fmt::format(
+            "{} fails with the files in {}, so it runs with the previous ones. Correct them; the "
+            "cause is in {}.",
+            plan.name, operators_drop_ins(plan.name), program.log()));
+    return program.has_run_for(std::chrono::minutes(1)) ? remove_tree(drop_ins + kPrevious)
+                                                        : base::Status();
+}
+
+base::Status Supervisor::repair(const std::string& name) {
+    TRY_VOID(daemon(name).stop(SIGKILL));
+    daemon(name).reset_backoff();
+    return reject_drop_ins(name);
 }
 
 SupervisedDaemon& Supervisor::daemon(const std::string& name) {

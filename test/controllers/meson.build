@@ -1,7 +1,7 @@
 sources = files(
   'cache_options_test.cc', 'csi_migration_test.cc', 'housekeeping_test.cc', 'volume_binder_test.cc',
   'attach_detach_test.cc', 'autoscaler_plan_test.cc', 'autoscaler_test.cc', 'cluster_role_test.cc', 'cronjob_test.cc', 'daemonset_test.cc', 'deletion_test.cc',
-  'deployment_test.cc', 'disruption_test.cc', 'endpoints_test.cc', 'fixture.cc', 'job_plan_test.cc', 'job_test.cc', 'legacy_tokens_test.cc', 'live_cluster.cc',
+  'deployment_test.cc', 'disruption_test.cc', 'endpoints_test.cc', 'fixture.cc', 'job_plan_test.cc', 'job_test.cc', 'legacy_tokens_test.cc', 'live_cluster.cc', 'local_volumes_test.cc',
   'manager_test.cc', 'node_lifecycle_test.cc', 'nodes_test.cc', 'replicaset_test.cc', 'resource_claims_test.cc', 'service_account_test.cc',
   'statefulset_test.cc', 'takeover_test.cc')
 controllers_test = executable('controllers_test', joined ? run_command(join, sources, check: true).stdout().strip().split('\n') : sources,

@@ -9,6 +9,7 @@
 #include "hosts/system/temporary_directory.h"
 #include "hosts/worker/pod_tunnel.h"
 #include "hosts/worker/service.h"
+#include "hosts/worker/volumes.h"
 
 namespace tools {
 namespace {
@@ -19,7 +20,7 @@ WorkerView fit_worker() {
             profile_of(*config_of(resolve_spec({{kPodNetworkKey, {kFlannel}}}, {}))).value()};
     for (const std::string name :
          {"kubelet", "kube-proxy", "nft", "ip", "containerd", "containerd-shim-runc-v2", "ctr",
-          "runc", "coredns", "ptp", "loopback", "host-local", "portmap", "flanneld"})
+          "runc", "coredns", "ptp", "loopback", "host-local", "portmap", "flanneld", "setpriv"})
         out.host.programs[name] = "/bin/" + name;
     out.host.kubelet_version = "v1.34.3";
     return out;
@@ -41,6 +42,9 @@ TEST(Worker, EachObstacleHasOneFinding) {
     WorkerView view = fit_worker();
     EXPECT_EQ(verdict_on(view, {.routes = {"10.0.0.0/24"}}), "");
     expect_part(verdict_on(view, {.routes = {"10.100.0.0/24"}}), "service-cluster-ip-range");
+    EXPECT_EQ(verdict_on(view, {.routed = {"10.0.0.0/8", "10.96.0.0/12", "10.96.0.10/32"}}), "");
+    expect_part(verdict_on(view, {.routed = {"10.100.0.2/32"}}), "10.100.0.2/32 overlaps");
+    expect_part(verdict_on(view, {.cni_files = {"10-calico.conflist"}}), "10-calico.conflist");
     expect_part(verdict_on(view, {.missing_cgroups = {"memory"}}), "error: The memory cgroup");
     expect_part(verdict_on(view, {.missing_modules = {{"vxlan", ""}}}), "modprobe vxlan");
     expect_part(verdict_on(view, {.used_ports = {10250}}), "error: Port 10250");
@@ -102,19 +106,49 @@ TEST(Worker, AServingCertificateHasOnlyVerifiedNames) {
     EXPECT_EQ(names("system:node:a", "10.0.0.2", "10.0.0.2", false), "denied");
 }
 
-TEST(Worker, DeletingAVolumeStaysInsideIt) {
+TEST(Worker, OnlyItsPvDecidesAboutADirectory) {
+    namespace json = boost::json;
+    struct Case {
+        const char *name, *request, *node, *phase, *policy;
+        bool is_created, has_directory, keeps_directory;
+        const char* response;
+    };
+    const Case cases[] = {
+        {"pvc-new", "keep", "a", "Bound", "Delete", false, false, true, "created"},
+        {"pvc-lost", "keep", "a", "Bound", "Delete", true, false, false, ""},
+        {"pvc-bound", "delete", "a", "Bound", "Delete", true, true, true, ""},
+        {"pvc-retained", "delete", "a", "Released", "Retain", true, true, true, ""},
+        {"pvc-released", "delete", "a", "Released", "Delete", true, true, false, "deleted"},
+        {"pvc-elsewhere", "delete", "b", "Released", "Delete", true, true, true, ""},
+        {"other", "delete", "a", "Released", "Delete", true, true, true, ""},
+    };
     const auto root = make_temporary_directory(::testing::TempDir()).value();
-    ASSERT_TRUE(base::make_directories(*root + "/pvc-a/b"));
-    ASSERT_TRUE(base::make_directories(*root + "/other/kept"));
-    std::filesystem::create_symlink(*root + "/other", *root + "/pvc-a/b/link");
-    const auto node = boost::json::parse(R"({"metadata": {"annotations": {
-        "volumes.coxswain/pvc-a/../other": "delete", "volumes.coxswain/other": "delete",
-        "volumes.coxswain/pvc-a": "delete", "volumes.coxswain/pvc-b": "keep"}}})");
-    boost::json::object responses;
-    EXPECT_TRUE(serve_volumes(node, *root, &responses));
-    EXPECT_EQ(boost::json::serialize(responses), R"({"volumes.coxswain/pvc-a":"deleted"})");
-    EXPECT_EQ(entries_of(*root).at(1).filename(), "pvc-b");
-    EXPECT_EQ(entries_of(*root + "/other").size(), 1U);
+    ASSERT_TRUE(base::make_directories(*root + "/outside/kept"));
+    for (const Case& one : cases) {
+        SCOPED_TRACE(one.name);
+        const std::string path = *root + "/" + one.name;
+        const std::string key = std::string("volumes.coxswain/") + one.name;
+        if (one.has_directory) {
+            ASSERT_TRUE(base::make_directories(path));
+            std::filesystem::create_symlink(*root + "/outside", path + "/link");
+        }
+        json::object notes{{"pv.kubernetes.io/provisioned-by", "coxswain/local"},
+                           {"volume.kubernetes.io/selected-node", one.node}};
+        if (one.is_created) notes["volumes.coxswain/has-directory"] = "true";
+        const json::object volume{
+            {"metadata", json::object{{"annotations", notes}}},
+            {"spec", json::object{{"persistentVolumeReclaimPolicy", one.policy}}},
+            {"status", json::object{{"phase", one.phase}}}};
+        const json::object node{
+            {"metadata",
+             json::object{{"name", "a"}, {"annotations", json::object{{key, one.request}}}}}};
+        json::object responses;
+        EXPECT_TRUE(serve_volumes(
+            node, [&](const std::string&) { return json::value(volume); }, *root, &responses));
+        EXPECT_EQ(string_at(responses[key], ""), one.response);
+        EXPECT_EQ(std::filesystem::exists(path), one.keeps_directory);
+    }
+    EXPECT_EQ(entries_of(*root + "/outside").size(), 1U);
 }
 
 TEST(Worker, PortForwardFramesMayBeSplitAnywhere) {

@@ -60,6 +60,7 @@ def a_flanneld_that_needs_iptables_is_reported() -> None:
 
 
 def init_ends_with_a_ready_node() -> None:
+    first.write("/etc/cni/net.d/00-old.conflist", '{"cniVersion": "0.3.1", "name": "o", "plugins": [{"type": "gone"}]}')
     printed.append(first.sh(f"PATH={BUILD}/tools:$PATH\n{INIT}", timeout=300))
     contains(first.run("nft", "list", "ruleset"), "10.96.0.1 ")
     equal(first.kubectl("get", "nodes", "--no-headers").split()[:3], ["a", "Ready", "control-plane"])
@@ -87,10 +88,12 @@ def pods_have_dns_services_egress_host_ports_and_volumes() -> None:
     equal(run("curl", "-s", "--noproxy", "*", first.address), "web\n")
     threading.Thread(target=socketserver.TCPServer((OWN, 8080), ClientAddress).serve_forever, daemon=True).start()
     equal(first.fetch("web", OWN), first.address)
+    first.kubectl("delete", "pv", first.field(".spec.volumeName", "pvc/local"), "--wait=false")
     first.kubectl("delete", "pod/local", "pvc/local")
     kept = first.field(".spec.volumeName", "pvc/web")
     eventually("its PV is deleted", lambda: first.field("..metadata.name", "pv") == kept, 90, 1)
     equal(volumes(), [kept])
+    eventually("the Node names no PV", lambda: "volumes.coxswain" not in first.field(".metadata.annotations", "node/a"))
 
 
 def a_host_port_does_not_open_the_hosts_loopback() -> None:
@@ -122,10 +125,30 @@ def a_workers_token_has_only_a_nodes_permissions() -> None:
     equal(first.coxctl("status").count("\n"), 1)
 
 
-def doctor_names_a_workers_fault() -> None:
+def coredns_has_neither_root_nor_the_nodes_key() -> None:
+    status = first.sh(f"cat /proc/$(cat {STATE}/coredns/pid)/status")
+    for line in "Uid:\t60853\t60853", "CapEff:\t0000000000000400", "CapBnd:\t0000000000000400", "NoNewPrivs:\t1":
+        contains(status, line)
+    as_dns = "setpriv --reuid=60853 --regid=60853 --clear-groups"
+    contains(first.sh(f"{as_dns} cat {STATE}/pki/node.pem", check=False)[1], "Permission denied")
+    contains(first.sh(f"{as_dns} openssl x509 -noout -subject -in {STATE}/coredns/pki/node.pem"), "system:dns:a")
+
+
+def a_bad_drop_in_is_taken_back() -> None:
     first.write("/etc/coxswain-worker/coredns.d/a.conf", "no-such-plugin\n")
-    first.await_doctor("On a: coredns keeps exiting")
+    first.await_doctor("On a: coredns fails with the files in /etc/coxswain-worker/coredns.d")
+    equal(first.fetch("web", "web"), "web")
     first.write("/etc/coxswain-worker/coredns.d/a.conf", "rewrite name a.test web.default.svc.cluster.local\n")
+    first.await_doctor()
+    equal(first.fetch("web", "a.test."), "web")
+
+
+def the_worker_repairs_dockers_firewall_and_names_another() -> None:
+    first.sh("iptables -P FORWARD DROP")
+    eventually("the repair", lambda: "-d 10.244.0.0/16 -j ACCEPT" in first.sh("iptables -S FORWARD"), 90, 0.5)
+    first.run("nft", "add table inet wall; add chain inet wall f { type filter hook forward priority 0; policy drop; }")
+    first.await_doctor("On a: Pods cannot reach each other")
+    first.run("nft", "delete table inet wall")
     first.await_doctor()
 
 
@@ -147,8 +170,8 @@ def leave_keeps_volumes_and_mounted_data() -> None:
     contains(first.coxctl("leave", "--delete-cluster", errors=True), "/var/lib/kubelet/disk is a mount point")
     equal(first.sh(f"cat /var/lib/precious/file {STATE}/volumes/*/index.html"), "web\n")
     equal(first.sh(f"ls {STATE}; ls /var/lib/kubelet").split(), ["images", "volumes", "disk"])
-    left = first.sh("ip -brief address; nft list tables; ls /run /etc/cni/net.d")
-    equal([word for word in ("veth", "10.96.", "coxswain", "kube") if word in left], [], left)
+    left = first.sh("ip -brief address; nft list tables; iptables -S; ls /run /etc/cni/net.d")
+    equal([word for word in ("veth", "10.96.", "10.244.", "coxswain", "kube") if word in left], [], left)
     eventually("all end", lambda: first.run("pgrep", "-r", "R,S,D", "kube|cont|core|cox|httpd", check=False)[0] == 1)
 
 
@@ -175,7 +198,9 @@ main(
         pods_can_verify_the_kubelet,
         the_kubelets_metrics_name_containers,
         a_workers_token_has_only_a_nodes_permissions,
-        doctor_names_a_workers_fault,
+        coredns_has_neither_root_nor_the_nodes_key,
+        a_bad_drop_in_is_taken_back,
+        the_worker_repairs_dockers_firewall_and_names_another,
         pods_outlive_a_restart,
         leave_keeps_volumes_and_mounted_data,
         a_member_that_is_no_worker_reaches_webhooks,

@@ -235,12 +235,13 @@ base::Status complete_settings() {
         std::ranges::copy(spec_lines(spec), std::back_inserter(flags.settings));
     }
     TRY_VOID(check_settings(flags.settings));
-    if (!flags.vip.empty() &&
-        !spec_from_lines(flags.settings).value_or(Spec()).contains("proxy-protocol-port"))
-        flags.settings.emplace_back("proxy-protocol-port: 6446");
-    if (flags.is_worker &&
-        !spec_from_lines(flags.settings).value_or(Spec()).contains(kPodNetworkKey))
-        flags.settings.emplace_back("pod-network: flannel");
+    const auto add_default = [given = spec_from_lines(flags.settings).value_or(Spec())](
+                                 const std::string& key, const char* value) {
+        if (!given.contains(key)) flags.settings.push_back(key + ": " + value);
+    };
+    if (!flags.vip.empty()) add_default("proxy-protocol-port", "6446");
+    if (flags.is_worker) add_default(kPodNetworkKey, kFlannel);
+    if (flags.is_worker) add_default("node-port-addresses", "0.0.0.0/0");
     return {};
 }
 
