@@ -6,6 +6,7 @@
 #include "kvstore/auth/checks.h"
 #include "kvstore/errors.h"
 #include "kvstore/member_token.h"
+#include "kvstore/mvcc/key_counts.h"
 #include "kvstore/mvcc/range_reader.h"
 #include "kvstore/node_calls.h"
 #include "kvstore/operation_times.h"
@@ -25,6 +26,7 @@ constexpr base::Millis kScrubPause{2};
 constexpr std::int64_t kSlowReadMs = 500;
 // What a range may read at once where everybody waits for it.
 constexpr std::int64_t kRecordsOnLoop = 128;
+static_assert(kRecordsOnLoop <= KeyCounts::kKeysPerMark, "a later step may count a whole range");
 
 std::optional<Lane> lane_if(bool reads_ranges) {
     return reads_ranges ? std::optional(Lane::kRead) : std::nullopt;

@@ -71,6 +71,10 @@ void Database::when_closed(std::function<void()> f) const {
     level_->when_closed = std::move(f);
 }
 
+KeyCounts& Database::key_counts() const {
+    return level_->key_counts;
+}
+
 void Database::freeze() {
     pinned_ = snapshot();
 }

@@ -26,6 +26,7 @@ class WriteBatch;
 namespace kvstore {
 
 class Files;
+class KeyCounts;
 class RecentReads;
 
 // Ordered walk over keys. Valid until the database is written to through the batch.
@@ -118,6 +119,8 @@ class Database {
     // Sees what was committed when it was made; may be used on another thread. Outlived by the
     // database.
     std::unique_ptr<Cursor> snapshot_cursor() const;
+    // Shared by all fronts of this LevelDB. Any thread.
+    KeyCounts& key_counts() const;
     // For long work of another thread, which rests while somebody writes.
     Rests rests() const;
 

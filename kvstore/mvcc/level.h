@@ -13,6 +13,7 @@
 #include <string_view>
 
 #include "kvstore/mvcc/db.h"
+#include "kvstore/mvcc/key_counts.h"
 #include "kvstore/mvcc/key_order.h"
 #include "kvstore/mvcc/tables_env.h"
 
@@ -68,6 +69,7 @@ class Database::Level {
     const Options options;
     std::atomic<std::uint64_t> writes = 0;
     std::function<void()> when_closed;
+    KeyCounts key_counts;
 
   private:
     // Some level has more than it should, so that LevelDB would merge it, and there is room for

@@ -2,6 +2,7 @@
 
 #include "base/bytes.h"
 #include "base/check.h"
+#include "kvstore/mvcc/key_counts.h"
 #include "kvstore/mvcc/record.h"
 
 namespace kvstore {
@@ -30,6 +31,8 @@ RangeReader::RangeReader(std::shared_ptr<const Database> db, Options options)
     : db_(std::move(db)), options_(std::move(options)) {
     // With nothing in the batch, a cursor is LevelDB's own, which reads a snapshot.
     CHECK(!db_->has_uncommitted());
+    // The rest is counted with cursors that are made later, and must see this moment too.
+    if (options_.count_only || options_.limit > 0) pinned_ = db_->fork();
     const bool newest = options_.revision == 0;
     if (newest && (options_.count_only || options_.keys_only)) {
         keys_ = std::make_unique<KeyCursor>(*db_, options_.interval);
@@ -41,28 +44,31 @@ RangeReader::RangeReader(std::shared_ptr<const Database> db, Options options)
 }
 
 bool RangeReader::step(std::int64_t records) {
-    for (; records > 0 && records_ && records_->valid(); --records, records_->next()) {
-        if (more()) {
-            // What is left is only counted.
-            if (auto keys = records_->take_keys()) {
-                keys_ = std::move(keys);
-                records_ = nullptr;
-                break;
-            }
+    const auto valid = [this] { return keys_ ? keys_->valid() : records_ && records_->valid(); };
+    for (; records > 0 && valid(); --records, keys_ ? keys_->next() : records_->next()) {
+        const bool is_kept =
+            !options_.count_only && (options_.limit <= 0 || count_ < options_.limit);
+        if (!is_kept && count_ >= KeyCounts::kKeysPerMark) return count_rest(), false;
+        ++count_;
+        if (!is_kept) continue;
+        if (records_) {
+            keep(records_->record());
+            continue;
         }
-        ++count_;
-        if (!options_.count_only && !more()) keep(records_->record());
-    }
-    if (records_) return records_->valid();
-    for (; records > 0 && keys_->valid(); --records, keys_->next()) {
-        ++count_;
-        if (!options_.keys_only || options_.count_only || more()) continue;
         auto record = RecordView::parse(keys_->head());
         CHECK(record.has_value(), "what is said of the newest version of a key is not a KeyValue");
         record->key = keys_->key();
         keep(record->encode());
     }
-    return keys_->valid();
+    return valid();
+}
+
+void RangeReader::count_rest() {
+    schema::KeyInterval rest = options_.interval;
+    rest.begin = keys_ ? std::string(keys_->key()) : records_->key();
+    keys_ = nullptr;
+    records_ = nullptr;
+    count_ += pinned_->key_counts().count(*pinned_, rest, options_.revision).keys;
 }
 
 void RangeReader::keep(std::string_view record) {

@@ -27,7 +27,8 @@ class RangeReader {
     // The batch in front of the database must be empty (CHECK).
     RangeReader(std::shared_ptr<const Database> db, Options options);
 
-    // Goes on over at most `records` records; false once it is through.
+    // Goes on over at most `records` records; false once it is through. After the first
+    // KeyCounts::kKeysPerMark records, one step counts all that are not kept, which may take long.
     bool step(std::int64_t records);
 
     // RangeResponse's field `kvs`, in pieces of about kPieceBytes.
@@ -44,8 +45,10 @@ class RangeReader {
 
   private:
     void keep(std::string_view record);
+    void count_rest();
 
     std::shared_ptr<const Database> db_;
+    std::unique_ptr<const Database> pinned_;  // null where all records are kept
     Options options_;
     std::unique_ptr<RecordCursor> records_;  // or, where keys are enough:
     std::unique_ptr<KeyCursor> keys_;

@@ -4,6 +4,7 @@
 
 #include "base/planted.h"
 #include "kvstore/errors.h"
+#include "kvstore/mvcc/key_counts.h"
 #include "kvstore/mvcc/record.h"
 #include "kvstore/mvcc/record_cursor.h"
 #include "kvstore/mvcc/schema.h"
@@ -167,8 +168,20 @@ base::Result<pb::RangeResponse> MvccStore::range(const pb::RangeRequest& request
     const bool plain = is_plain(request);
     const std::int64_t limit = request.limit() > 0 ? request.limit() : INT64_MAX;
     std::int64_t count = 0;
-    if ((request.count_only() || (request.keys_only() && plain)) && is_newest(request.revision())) {
+    const auto interval = KeyInterval::of(request.key(), request.range_end());
+    const bool newest = is_newest(request.revision());
+    // Whether the keys from the next one on are only counted, and are enough for KeyCounts.
+    const auto counts_rest = [&] {
+        return count >= KeyCounts::kKeysPerMark && (request.count_only() || (plain && count >= limit));
+    };
+    const auto count_from = [&](std::string_view key) {
+        KeyInterval rest = interval;
+        rest.begin = key;
+        count += db_->key_counts().count(*db_, rest, newest ? 0 : request.revision()).keys;
+    };
+    if ((request.count_only() || (request.keys_only() && plain)) && newest) {
         visit_heads(request.key(), request.range_end(), [&](auto key, auto head) {
+            if (counts_rest()) return count_from(key), false;
             if (++count > limit || request.count_only()) return true;
             RecordView record = parse_or_die(head);
             record.key = key;
@@ -184,30 +197,17 @@ base::Result<pb::RangeResponse> MvccStore::range(const pb::RangeRequest& request
         CHECK(kv->ParseFromArray(record.data(), static_cast<int>(record.size())));
         if (!plain && !passes_filters(request, *kv)) response.mutable_kvs()->RemoveLast();
     };
-    const auto interval = KeyInterval::of(request.key(), request.range_end());
     if (interval.single) {
         if (const auto found = record(interval.begin, request.revision())) {
             ++count;
             if (!request.count_only()) keep(*found);
         }
     } else if (!interval.empty()) {
-        RecordCursor at(*db_, interval,
-                        is_newest(request.revision()) ? RecordCursor::kNewest : request.revision());
-        for (; at.valid(); at.next()) {
-            ++count;
-            if (request.count_only()) continue;
-            if (!plain || count <= limit) {
-                keep(at.record());
-                continue;
-            }
-            // What is left is only counted.
-            response.set_more(true);
-            const auto keys = at.take_keys();
-            if (!keys) continue;
-            for (keys->next(); keys->valid(); keys->next())
-                ++count;
-            break;
-        }
+        RecordCursor at(*db_, interval, newest ? RecordCursor::kNewest : request.revision());
+        for (; at.valid() && !counts_rest(); at.next())
+            if ((++count <= limit || !plain) && !request.count_only()) keep(at.record());
+        if (at.valid()) count_from(at.key());
+        response.set_more(plain && !request.count_only() && count > limit);
     }
     response.set_count(count);
     if (!plain) {

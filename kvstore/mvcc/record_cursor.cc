@@ -72,11 +72,6 @@ std::string_view RecordCursor::large_record(std::int64_t revision) {
     return sought_ = *std::move(found);
 }
 
-std::unique_ptr<KeyCursor> RecordCursor::take_keys() {
-    if (live_) live_->seek(key());
-    return std::move(live_);
-}
-
 void RecordCursor::find() {
     valid_ = false;
     for (int steps = 0; versions_->valid() && versions_->key() < end_; ++steps) {

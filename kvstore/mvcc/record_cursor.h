@@ -43,9 +43,6 @@ class RecordCursor {
     std::string key() const { return schema::version_user_key(versions_->key()); }
     // A serialized mvccpb.KeyValue. Valid until next().
     std::string_view record();
-    // The keys from this one on, where their records are of no interest any more. Null at an
-    // earlier revision, and then nothing has happened; otherwise this cursor is done with.
-    std::unique_ptr<KeyCursor> take_keys();
 
   private:
     void find();

@@ -41,10 +41,15 @@ MvccStore::MvccStore(Database& db) {
     rebind(db);
 }
 
+MvccStore::HistorySpan MvccStore::history_span(const Database& db) {
+    return {load_i64(db, schema::kMetaRevision, 1), load_i64(db, schema::kMetaCompacted, 0)};
+}
+
 void MvccStore::rebind(Database& db) {
     db_ = &db;
-    revision_ = load_i64(db, schema::kMetaRevision, 1);
-    compacted_ = load_i64(db, schema::kMetaCompacted, 0);
+    const HistorySpan span = history_span(db);
+    revision_ = span.revision;
+    compacted_ = span.compacted;
     scrubbed_ = load_i64(db, schema::kMetaScrubbed, 0);
     scrub_from_.clear();
     keys_ = load_i64(db, schema::kMetaKeys, 0);

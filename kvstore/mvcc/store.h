@@ -62,6 +62,14 @@ class MvccStore {
     // was written to.
     void rebind(Database& db);
 
+    // What revision() and compacted_revision() of a store on `db` would return. Any thread that may
+    // read `db`.
+    struct HistorySpan {
+        std::int64_t revision = 1;
+        std::int64_t compacted = 0;
+    };
+    static HistorySpan history_span(const Database& db);
+
     // The newest revision; 1 when nothing was ever written.
     std::int64_t revision() const { return revision_; }
     std::int64_t compacted_revision() const { return compacted_; }
