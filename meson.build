@@ -127,7 +127,8 @@ with_programs = get_option('programs').require(with_store, error_message: 'the p
   .disable_auto_if(meson.is_subproject()).allowed()
 with_tests = get_option('tests').require(with_programs, error_message: 'the tests need -Dprograms=enabled') \
   .disable_auto_if(meson.is_subproject()).allowed()
-if with_programs and cpp.get_id() == 'gcc' and cpp.version().version_compare('<13')
+has_coroutine_bugs = cpp.get_id() == 'gcc' and cpp.version().version_compare('<13')
+if with_programs and has_coroutine_bugs
   clang = find_program('clang++-16', 'clang++-19', 'clang++', required: false)
   error('GCC @0@ miscompiles the coroutines of the programs. Run: CXX=@1@ meson setup @2@\n'.format(cpp.version(),
     clang.found() ? clang.full_path() : 'clang++-16', meson.project_build_root()) +
@@ -172,11 +173,15 @@ if with_store
     dep_leveldb = declare_dependency(dependencies: [dep_leveldb, cpp.find_library('snappy')])
   endif
 endif
+# The programs always have it.
+etcd_api = with_programs ? true : get_option('etcd_api').require(with_store and not has_coroutine_bugs,
+  error_message: 'it needs -Dkvstore=true, and Clang or GCC 13')
+dep_json = dependency('boost', version: '>=1.81', modules: ['json'], static: is_static, include_type: 'system', required: etcd_api)
+dep_crypt = cpp.find_library('crypt', has_headers: 'crypt.h', required: etcd_api)
+with_etcd_api = dep_json.found() and dep_crypt.found()
 if with_programs
   assert(dep_protobuf.version().startswith('3.21.') or dep_protobuf.version().startswith('21.'),
     'the programs read the memory layout of protobuf 3.21, but @0@ was found; use --force-fallback-for=protobuf'.format(dep_protobuf.version()))
-  dep_json = dependency('boost', version: '>=1.81', modules: ['json'], static: is_static, include_type: 'system')
-  dep_crypt = cpp.find_library('crypt', has_headers: 'crypt.h')
   dep_re2 = dependency('re2', include_type: 'system', default_options: others)
   # libyaml follows the same rules as the Go parser that Kubernetes uses.
   dep_libyaml = dependency('yaml-0.1', include_type: 'system', default_options: others)

@@ -4,6 +4,8 @@
 #include <boost/asio/io_context.hpp>
 #include <boost/asio/post.hpp>
 #include <deque>
+#include <functional>
+#include <optional>
 
 #include "base/calls.h"
 #include "kvstore/errors.h"
@@ -24,16 +26,6 @@ std::int64_t queued_bytes(const WatchUpdate& update) {
     for (const auto& event : update.events)
         out += kEventBytes + std::ssize(event->record);
     return out;
-}
-
-// Calls `serve(status)` with whether the member has data to serve. Store loop.
-template <class Serve>
-void past_guard(Node& node, Serve serve) {
-    StateGuard& guard = node.state_guard();
-    if (!guard.is_holding()) return serve(guard.status());
-    guard.hold([&guard, s = std::move(serve)](base::Status held) mutable {
-        s(held ? guard.status() : held);
-    });
 }
 
 // One watch: a sink on the store's loop, a queue on the client's.
@@ -67,6 +59,11 @@ class LocalWatcher final : public Watcher, public std::enable_shared_from_this<L
             update.revision = revision;
             send(std::move(update));
         }
+        void end(const base::Error& why) {
+            home_.post([owner = owner_, why] {
+                if (auto self = owner.lock()) self->end(why);
+            });
+        }
 
         std::int64_t id = -1;
 
@@ -85,7 +82,7 @@ class LocalWatcher final : public Watcher, public std::enable_shared_from_this<L
 
     base::Task<WatchUpdate> next() override {
         auto self = shared_from_this();
-        while (queue_.empty() && !cancelled_) {
+        while (queue_.empty() && !ended_) {
             auto start = [self](base::UniqueFunction<void(int)> resolve) {
                 self->wake_ = std::move(resolve);
             };
@@ -94,7 +91,7 @@ class LocalWatcher final : public Watcher, public std::enable_shared_from_this<L
             // need not wait for watchers.
             co_await boost::asio::post(home_.context(), boost::asio::use_awaitable);
         }
-        if (queue_.empty()) co_return base::cancelled("the watch was cancelled");
+        if (queue_.empty()) co_return *ended_;
         WatchUpdate update = std::move(queue_.front());
         queue_.pop_front();
         const auto n = queued_bytes(update);
@@ -106,8 +103,10 @@ class LocalWatcher final : public Watcher, public std::enable_shared_from_this<L
         co_return update;
     }
 
-    void cancel() override {
-        cancelled_ = true;
+    void cancel() override { end(base::cancelled("the watch was cancelled")); }
+
+    void end(const base::Error& why) {
+        if (!ended_) ended_ = why;
         unregister();
         wake();
     }
@@ -115,7 +114,7 @@ class LocalWatcher final : public Watcher, public std::enable_shared_from_this<L
     std::int64_t created_revision() const override { return created_revision_; }
 
     void push(WatchUpdate update) {
-        if (cancelled_) return;
+        if (ended_) return;
         queue_.push_back(std::move(update));
         wake();
     }
@@ -131,7 +130,10 @@ class LocalWatcher final : public Watcher, public std::enable_shared_from_this<L
     }
     void unregister() {
         if (!sink_) return;
-        store_.post([sink = std::move(sink_), &node = node_] { node.hub().remove(sink->id); });
+        store_.post([sink = std::move(sink_), &node = node_] {
+            node.hub().remove(sink->id);
+            node.state_guard().forget(sink->id);
+        });
         sink_.reset();
     }
 
@@ -144,7 +146,7 @@ class LocalWatcher final : public Watcher, public std::enable_shared_from_this<L
     std::deque<WatchUpdate> queue_;
     base::UniqueFunction<void(int)> wake_;
     std::int64_t created_revision_ = 0;
-    bool cancelled_ = false;
+    std::optional<base::Error> ended_;
 };
 
 class LocalClient final : public Client {
@@ -199,12 +201,14 @@ class LocalClient final : public Client {
                         r = std::move(resolve)](const base::Status& has_state) mutable {
                 if (!has_state) return r(has_state.error());
                 sink->id = node.hub().add(request, sink.get());
+                node.state_guard().on_close(sink->id,
+                                            std::bind_front(&LocalWatcher::Sink::end, sink));
                 if (progress) sinks->push_back(sink);
                 const auto revision = node.store().revision();
                 if (!node.hub().synced(sink->id)) node.pump();
                 r(revision);
             };
-            store.post([&node, a = std::move(add)]() mutable { past_guard(node, std::move(a)); });
+            store.post([&node, a = std::move(add)]() mutable { node.state_guard().pass(std::move(a)); });
         };
         CO_TRY(const std::int64_t revision,
                co_await base::suspend<base::Result<std::int64_t>>(std::move(start)));
@@ -244,7 +248,7 @@ class LocalClient final : public Client {
                     (node->*method)(std::move(*request), std::move(r));
             };
             send([&node = node_, s = std::move(serve)]() mutable {
-                past_guard(node, std::move(s));
+                node.state_guard().pass(std::move(s));
             });
         };
         return calls_.wait<T>(std::move(start));

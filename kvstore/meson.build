@@ -25,12 +25,50 @@ kv_node_lib = static_library('kvstore_node', joined ? run_command(join, sources,
   override_options: hot, dependencies: [base_dep, kv_core_dep])
 kv_node_dep = declare_dependency(link_with: kv_node_lib, dependencies: [kv_core_dep, kv_replica_dep])
 
-kv_embedded_lib = static_library('kvstore_embedded', 'embedded.cc', build_by_default: false,
-  dependencies: [kv_node_dep, kv_host_dep])
-kv_embedded_dep = declare_dependency(link_with: kv_embedded_lib, dependencies: [kv_node_dep, kv_host_dep])
+kv_restore_lib = static_library('kvstore_restore', 'backup/checkpoint.cc', 'backup/restore.cc', 'backup/salvage.cc',
+  build_by_default: false, dependencies: [kv_backup_dep, kv_replica_dep])
+kv_restore_dep = declare_dependency(link_with: kv_restore_lib, dependencies: [kv_backup_dep, kv_node_dep, kv_host_dep])
+
+# A whole member, without its client ports.
+sources = files(
+  'admin/data_directory.cc', 'admin/find_identity.cc', 'admin/identity.cc', 'admin/known_peers.cc', 'admin/member_id.cc', 'admin/self_repair.cc',
+  'admin/store_call.cc', 'admin/store_session.cc', 'assembly/running_member.cc', 'server/leader_calls.cc')
+kv_member_lib = static_library('kvstore_member', joined ? run_command(join, sources, check: true).stdout().strip().split('\n') : sources,
+  build_by_default: false, override_options: small, dependencies: [kv_restore_dep, net_dep])
+kv_member_dep = declare_dependency(link_with: kv_member_lib, dependencies: [kv_restore_dep, net_dep])
+
+# What only other programs use.
+sources = files('assembly/member_url.cc', 'assembly/replicated.cc', 'blocking_client.cc', 'embedded.cc')
+kv_embedded_lib = static_library('kvstore_embedded', joined ? run_command(join, sources, check: true).stdout().strip().split('\n') : sources,
+  build_by_default: false, dependencies: kv_member_dep)
+kv_embedded_dep = declare_dependency(link_with: kv_embedded_lib, dependencies: kv_member_dep)
 if is_installed
-  install_headers('client.h', 'embedded.h', 'errors.h', 'mvcc/event.h', preserve_path: true, subdir: 'coxswain/kvstore')
+  install_headers('blocking_client.h', 'client.h', 'embedded.h', 'errors.h', 'mvcc/event.h', 'replicated.h', 'settings.h',
+    with_etcd_api ? 'etcd_api.h' : [], preserve_path: true, subdir: 'coxswain/kvstore')
 endif
+if not with_etcd_api
+  subdir_done()
+endif
+
+kv_password_lib = static_library('kvstore_password', 'server/password.cc', build_by_default: false, dependencies: [base_dep, dep_openssl, dep_crypt])
+kv_password_dep = declare_dependency(link_with: kv_password_lib, dependencies: [dep_openssl, dep_crypt])
+
+sources = files(
+  'history_compactor.cc', 'kine.cc', 'prefixed_client.cc', 'remote_client.cc',
+  'server/auth_service.cc', 'server/cluster_service.cc', 'server/election_service.cc', 'server/etcd_service.cc',
+  'server/gate.cc', 'server/grpc_metrics.cc', 'server/health_checks.cc', 'server/health_service.cc', 'server/http_paths.cc', 'server/json_codec.cc',
+  'server/browser_guard.cc',
+  'server/json_gateway.cc', 'server/jwt.cc', 'server/keep_alive_service.cc', 'server/lock_service.cc', 'server/maintenance_service.cc',
+  'server/range_stream.cc', 'server/store_metrics.cc', 'server/waiting.cc', 'server/watch_service.cc')
+kv_server_lib = static_library('kvstore_server', joined ? run_command(join, sources, check: true).stdout().strip().split('\n') : sources,
+  cpp_pch: 'server/pch/server_pch.h', build_by_default: false,
+  dependencies: [kv_node_dep, kv_backup_dep, kv_password_dep, net_dep, dep_openssl, dep_json])
+kv_server_dep = declare_dependency(link_with: kv_server_lib, dependencies: [kv_node_dep, kv_backup_dep, kv_password_dep, net_dep, dep_openssl, dep_json])
+
+kv_ports_lib = static_library('kvstore_ports', 'assembly/client_ports.cc', build_by_default: false, dependencies: kv_server_dep)
+kv_ports_dep = declare_dependency(link_with: kv_ports_lib, dependencies: [kv_server_dep, kv_member_dep])
+kv_etcd_api_lib = static_library('kvstore_etcd_api', 'assembly/etcd_api.cc', build_by_default: false, dependencies: kv_ports_dep)
+kv_etcd_api_dep = declare_dependency(link_with: kv_etcd_api_lib, dependencies: [kv_ports_dep, kv_embedded_dep])
 if not with_programs
   subdir_done()
 endif
@@ -39,21 +77,6 @@ if is_static
   program_dep = [program_dep, declare_dependency(link_args: '-Wl,--wrap=_ZN7leveldb6crc32c6ExtendEjPKcm',
     link_whole: static_library('leveldb_crc32c', 'mvcc/leveldb_crc32c.cc', dependencies: base_dep))]
 endif
-
-kv_password_lib = static_library('kvstore_password', 'server/password.cc', dependencies: [base_dep, dep_openssl, dep_crypt])
-kv_password_dep = declare_dependency(link_with: kv_password_lib, dependencies: [dep_openssl, dep_crypt])
-
-sources = files(
-  'history_compactor.cc', 'kine.cc', 'prefixed_client.cc', 'remote_client.cc',
-  'server/auth_service.cc', 'server/cluster_service.cc', 'server/election_service.cc', 'server/etcd_service.cc',
-  'server/gate.cc', 'server/grpc_metrics.cc', 'server/health_checks.cc', 'server/health_service.cc', 'server/http_paths.cc', 'server/json_codec.cc',
-  'server/browser_guard.cc',
-  'server/json_gateway.cc', 'server/jwt.cc', 'server/keep_alive_service.cc', 'server/leader_calls.cc', 'server/lock_service.cc', 'server/maintenance_service.cc',
-  'server/range_stream.cc', 'server/store_metrics.cc', 'server/waiting.cc', 'server/watch_service.cc')
-kv_server_lib = static_library('kvstore_server', joined ? run_command(join, sources, check: true).stdout().strip().split('\n') : sources,
-  cpp_pch: 'server/pch/server_pch.h',
-  dependencies: [kv_node_dep, kv_backup_dep, kv_password_dep, net_dep, dep_openssl, dep_json])
-kv_server_dep = declare_dependency(link_with: kv_server_lib, dependencies: [kv_node_dep, kv_backup_dep, kv_password_dep, net_dep, dep_openssl, dep_json])
 
 # Clients that record what they see under faults, and the checks of that history.
 sources = files('history/linearizable.cc', 'history/recording.cc', 'history/watch_validator.cc')
@@ -64,13 +87,7 @@ kv_history_clients_dep = declare_dependency(dependencies: [kv_history_dep, kv_pr
   link_with: static_library('kvstore_history_clients', 'history/clients.cc', override_options: small,
     dependencies: [kv_history_dep, kv_proto_dep, net_dep]))
 
-kv_restore_lib = static_library('kvstore_restore', 'backup/checkpoint.cc', 'backup/restore.cc', 'backup/salvage.cc',
-  dependencies: [kv_backup_dep, kv_replica_dep])
-kv_restore_dep = declare_dependency(link_with: kv_restore_lib, dependencies: [kv_backup_dep, kv_node_dep, kv_host_dep])
-
-sources = files(
-  'admin/identity.cc', 'admin/import.cc', 'admin/member_id.cc', 'admin/snapshot_source.cc', 'admin/snapshots.cc', 'admin/store_call.cc',
-  'admin/data_directory.cc', 'admin/etcd_directory.cc', 'admin/find_identity.cc', 'admin/known_peers.cc', 'admin/self_repair.cc', 'admin/store_session.cc')
+sources = files('admin/etcd_directory.cc', 'admin/import.cc', 'admin/snapshot_source.cc', 'admin/snapshots.cc')
 kv_admin_lib = static_library('kvstore_admin', joined ? run_command(join, sources, check: true).stdout().strip().split('\n') : sources,
-  override_options: small, dependencies: [kv_restore_dep, kv_password_dep, net_dep])
-kv_admin_dep = declare_dependency(link_with: kv_admin_lib, dependencies: [kv_restore_dep, kv_password_dep, net_dep])
+  override_options: small, dependencies: [kv_member_dep, kv_password_dep])
+kv_admin_dep = declare_dependency(link_with: kv_admin_lib, dependencies: [kv_member_dep, kv_password_dep])

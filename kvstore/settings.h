@@ -11,6 +11,9 @@ namespace kvstore {
 inline constexpr std::chrono::milliseconds kDefaultProgressInterval = std::chrono::minutes(10);
 inline constexpr int kDefaultBcryptCost = 10;
 
+// A larger max_request_bytes counts as this. A log entry and a frame between members hold 64 MiB.
+inline constexpr std::size_t kLargestRequestBytes = std::size_t{63} << 20;
+
 struct Settings {
     std::size_t max_request_bytes = 1536 << 10;  // 1.5 MiB, as etcd
     int max_txn_ops = 128;

@@ -52,6 +52,7 @@ void StateGuard::ask_leader() {
 }
 
 base::Status StateGuard::status() const {
+    TRY_VOID(open_);
     if (replica_.core().lacks_state())
         return base::unavailable("this member has lost its database, and waits for a copy");
     if (has_state_) return {};
@@ -70,6 +71,17 @@ void StateGuard::release() {
     is_holding_ = false;
     for (auto& resume : std::exchange(held_, {}))
         resume({});
+}
+
+void StateGuard::close(const base::Error& why) {
+    open_ = why;
+    release();
+    for (const auto& [id, end] : std::exchange(watches_, {}))
+        end(why);
+}
+
+void StateGuard::on_close(std::int64_t watch, std::function<void(const base::Error&)> end) {
+    watches_[watch] = std::move(end);
 }
 
 }  // namespace kvstore

@@ -6,6 +6,9 @@
 // authentication. A process never loses the state, because a database error ends it, so a stream
 // needs only one check. Store loop only.
 
+#include <cstdint>
+#include <functional>
+#include <map>
 #include <memory>
 #include <vector>
 
@@ -35,6 +38,22 @@ class StateGuard {
     // Ends is_holding() now.
     void release();
 
+    // Calls `serve(status())`, after hold() if it is holding.
+    template <class Serve>
+    void pass(Serve serve) {
+        if (!is_holding_) return serve(status());
+        hold(
+            [this, s = std::move(serve)](base::Status held) mutable { s(held ? status() : held); });
+    }
+
+    // For a member that has ended in a process that goes on: status() is `why` from now on.
+    void close(const base::Error& why);
+    // OK before close().
+    const base::Status& check_open() const { return open_; }
+    // Has close() call `end` for the watch with this ID in the hub, until forget().
+    void on_close(std::int64_t watch, std::function<void(const base::Error&)> end);
+    void forget(std::int64_t watch) { watches_.erase(watch); }
+
   private:
     void await_replay();
     void ask_leader();
@@ -43,6 +62,8 @@ class StateGuard {
     std::unique_ptr<Timers::Timer> deadline_;
     std::unique_ptr<Timers::Timer> retry_;
     const raft::Index committed_at_start_;
+    base::Status open_;
+    std::map<std::int64_t, std::function<void(const base::Error&)>> watches_;
     bool has_state_ = false;
     bool is_holding_ = true;
     std::vector<base::UniqueFunction<void(base::Status)>> held_;

@@ -16,5 +16,5 @@ net_lib = static_library('net', joined ? run_command(join, sources, check: true)
 deflate_lib = with_programs ? static_library('deflate', 'deflate.cc', dependencies: [base_dep, dep_isal]) : []
 net_dep = declare_dependency(link_with: [net_lib, deflate_lib], dependencies: [base_dep, dep_nghttp2])
 if is_installed
-  install_headers('http.h', 'tls.h', subdir: 'coxswain/net')
+  install_headers('http.h', 'tls.h', 'tls_files.h', subdir: 'coxswain/net')
 endif

@@ -9,6 +9,9 @@ if with_store
   coxswain_kvstore_dep = declare_dependency(dependencies: [coxswain_raft_dep, kv_embedded_dep])
   meson.override_dependency('coxswain-kvstore', coxswain_kvstore_dep)
 endif
+if with_etcd_api
+  meson.override_dependency('coxswain-etcd', declare_dependency(dependencies: [coxswain_kvstore_dep, kv_etcd_api_dep]))
+endif
 if not is_installed
   subdir_done()
 endif
@@ -31,11 +34,21 @@ pkg.generate(filebase: 'coxswain-raft', name: 'Coxswain Raft', description: 'A R
   requires: ['openssl >= 3.0', 'spdlog', 'fmt', 'libnghttp2', 'zlib'])
 if with_store
   archives += static_library('coxswain-kvstore', install: true, build_by_default: false,
-    link_whole: [kv_proto_lib, kv_core_lib, kv_node_lib, kv_embedded_lib])
-  pkg.generate(filebase: 'coxswain-kvstore', name: 'Coxswain store', description: 'An embedded key-value datastore with revisions, leases and watches', version: version,
+    link_whole: [kv_proto_lib, kv_core_lib, kv_node_lib, kv_backup_lib, kv_restore_lib, kv_member_lib, kv_embedded_lib])
+  pkg.generate(filebase: 'coxswain-kvstore', name: 'Coxswain store', description: 'An embedded, replicated key-value datastore with revisions, leases and watches', version: version,
     subdirs: 'coxswain', libraries: ['-L${libdir}', '-lcoxswain-kvstore', '-lleveldb'],
     requires: ['coxswain-raft = ' + version, 'protobuf >= 3.21'])
 endif
+if with_etcd_api
+  archives += static_library('coxswain-etcd', install: true, build_by_default: false,
+    link_whole: [kv_password_lib, kv_server_lib, kv_ports_lib, kv_etcd_api_lib])
+  pkg.generate(filebase: 'coxswain-etcd', name: 'Coxswain etcd API', description: 'The etcd v3 API for an embedded datastore', version: version,
+    subdirs: 'coxswain', libraries: ['-L${libdir}', '-lcoxswain-etcd', '-lboost_json', '-lcrypt'], requires: 'coxswain-kvstore = ' + version)
+endif
+cmake_dir = get_option('libdir') / 'cmake/Coxswain'
+foreach name : ['CoxswainConfig.cmake', 'CoxswainConfigVersion.cmake']
+  configure_file(input: name + '.in', output: name, configuration: {'VERSION': version}, install_dir: cmake_dir, install_tag: 'devel')
+endforeach
 alias_target('libraries', archives)
 
 if not with_programs or not meson.can_run_host_binaries()

@@ -3,18 +3,18 @@ describe_lib = static_library('describe', 'describe.cc', override_options: small
 
 sources = files(
   'coxswain/auto_tls.cc', 'coxswain/config.cc', 'coxswain/config_checks.cc', 'coxswain/flags.cc', 'coxswain/metric_settings.cc',
-  'coxswain/upstream_program.cc', 'coxswain/etcd_program.cc')
+  'coxswain/upstream_program.cc', 'coxswain/etcd_program.cc', 'coxswain/etcd_config_file.cc')
 flags_lib = static_library('flags', joined ? run_command(join, sources, check: true).stdout().strip().split('\n') : sources,
   override_options: small, dependencies: [hosts_dep, dep_cli])
 sources = files(
   'coxswain/api_role.cc', 'coxswain/balancer_support.cc', 'coxswain/certificate_signer.cc', 'coxswain/control_role.cc', 'coxswain/coxswain.cc',
   'coxswain/host_role.cc', 'coxswain/role_listener.cc',
-  'coxswain/simulate_command.cc', 'coxswain/store_role.cc', 'coxswain/check_config.cc', 'coxswain/validate_objects.cc')
+  'coxswain/simulate_command.cc', 'coxswain/store_role.cc', 'coxswain/forced_cluster.cc', 'coxswain/check_config.cc', 'coxswain/validate_objects.cc')
 coxswain_exe = executable('coxswain', joined ? run_command(join, sources, check: true).stdout().strip().split('\n') : sources,
   install: true, link_with: [flags_lib, describe_lib, crash_lib],
   # Aligned, so that the code can be in huge pages (base/huge_pages.h).
   link_args: '-Wl,-z,max-page-size=0x200000',
-  dependencies: [program_dep, dep_jemalloc, dep_cli, hosts_dep, kv_server_dep, kv_host_dep, apiserver_dep, controllers_dep, hollow_nodes_dep, simulate_dep])
+  dependencies: [program_dep, dep_jemalloc, dep_cli, hosts_dep, kv_ports_dep, apiserver_dep, controllers_dep, hollow_nodes_dep, simulate_dep])
 
 # The clients that coxctl runs against a cluster.
 sources = files(

@@ -39,6 +39,9 @@ struct StoreConfig {
     std::string initial_cluster_state;  // etcd's flag
     // Client endpoints of a running cluster that this member was added to.
     std::vector<std::string> join;
+    // Their peer URLs, under etcd's name.
+    std::vector<std::string> join_peers;
+    bool force_new_cluster = false;
     std::string join_user;  // "name:password" of the running cluster's; "": the certificate says it
     std::string advertise_peer;  // URL; from listen_peer when empty
     // During a migration: the etcd member that takes the place of this one.
@@ -66,6 +69,7 @@ struct StoreConfig {
     std::string peer_crl;
     std::vector<std::string> peer_allowed_cn;
     bool auto_tls = false;
+    bool peer_auto_tls = false;  // etcd's flag: peers are encrypted, and not authenticated
     // Snapshots that the member takes of itself: cron, or how often; "": none.
     std::string snapshot_schedule;
     std::string snapshot_dir;  // DATA-DIR/../snapshots when empty

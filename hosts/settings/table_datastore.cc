@@ -28,6 +28,11 @@ void declare_membership(StoreConfig& c, SettingTable& table) {
          one_of(c.initial_cluster_state, {"new", "existing"}),
          "",
          {.commands = kAsEtcd}},
+        {"force-new-cluster",
+         toggle(c.force_new_cluster),
+         "Make this member the only one of a new cluster, with its data. Use it after the other "
+         "members are permanently lost, and then remove it.",
+         {.commands = kStore}},
         {"join",
          list(c.join),
          "Client URLs of a running cluster to join. First add this member's peer URL with coxctl "
@@ -138,6 +143,7 @@ void declare_datastore_access(StoreConfig& c, SettingTable& table) {
         {"auto-tls", toggle(c.auto_tls),
          "Generate a CA and certificates in the data directory. Only a single-member cluster can "
          "use this flag."},
+        {"peer-auto-tls", toggle(c.peer_auto_tls), "", {.commands = kAsEtcd}},
         {"peer-trusted-ca-file", path(c.peer_tls.ca),
          "CA file (PEM) that verifies peer certificates. Default: --ca-file."},
         {"peer-cert-file",

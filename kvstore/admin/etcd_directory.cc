@@ -1,8 +1,13 @@
 #include "kvstore/admin/etcd_directory.h"
 
+#include <fmt/format.h>
 #include <google/protobuf/unknown_field_set.h>
 
+#include <algorithm>
+#include <boost/algorithm/string/join.hpp>
+#include <boost/algorithm/string/replace.hpp>
 #include <boost/endian/conversion.hpp>
+#include <cctype>
 #include <filesystem>
 
 #include "base/file.h"
@@ -48,16 +53,47 @@ std::uint64_t last_term_in(std::string_view segment) {
     return term;
 }
 
-base::Status check_never_ran(const fs::path& files) {
+std::string shell_word(const std::string& text) {
+    const auto is_plain = [](unsigned char c) {
+        return std::isalnum(c) != 0 ||
+               std::string_view("/.:,=_-").find(char(c)) != std::string::npos;
+    };
+    if (!text.empty() && std::ranges::all_of(text, is_plain)) return text;
+    return "'" + boost::replace_all_copy(text, "'", "'\\''") + "'";
+}
+
+// The commands that give this member the data of a snapshot, and keep etcd's directory.
+std::string conversion_commands(const RestoreRequest& member) {
+    fs::path path = fs::absolute(member.data_dir).lexically_normal();
+    if (!path.has_filename()) path = path.parent_path();
+    const std::string peers = member.initial_cluster.empty()
+                                  ? member.name + "=" + member.advertise_peer.front()
+                                  : boost::join(member.initial_cluster, ",");
+    // The token is a secret, and this text goes to the log.
+    const bool has_token = member.token != RestoreRequest().token;
+    return fmt::format(
+        "    mv -T {0} {1}\n"
+        "    coxctl snapshot restore etcd.db --data-dir {0} --name {2} --initial-cluster {3}{4}\n"
+        "    chown -R --reference={1} {0}",
+        shell_word(path), shell_word(path.string() + ".etcd"), shell_word(member.name),
+        shell_word(peers),
+        has_token ? R"( --initial-cluster-token "${ETCD_INITIAL_CLUSTER_TOKEN:?}")" : "");
+}
+
+base::Status check_never_ran(const RestoreRequest& member) {
     // A restore writes term 1, and the first election begins term 2.
-    const auto log = base::read_file(files / "wal/0000000000000000-0000000000000000.wal");
+    const auto log =
+        base::read_file(member.data_dir + "/member/wal/0000000000000000-0000000000000000.wal");
     if (!log && log.error().code != base::Code::kNotFound) return log.error();
     if (log && last_term_in(*log) == 1) return {};
-    return base::Error(base::Code::kFailedPrecondition,
-                       files.string() +
-                           " is not a newly restored etcd directory, so its database may lack the "
-                           "last writes. Save a snapshot with etcdctl while etcd runs, and restore "
-                           "it into a new directory with etcdutl or coxctl");
+    return base::Error(
+        base::Code::kFailedPrecondition,
+        fmt::format(
+            "{}/member is not a newly restored etcd directory, so its database may lack the "
+            "last writes. It is unchanged. Start etcd itself on all members, stop its "
+            "clients, and run etcdctl snapshot save etcd.db. Then stop etcd everywhere, "
+            "copy that one file to each member, and on this one run:\n{}",
+            member.data_dir, conversion_commands(member)));
 }
 
 // Does nothing if `from` has moved already.
@@ -84,7 +120,7 @@ base::Status import_etcd_directory(RestoreRequest member) {
                      member.data_dir);
             return {};
         }
-        TRY_VOID(check_never_ran(directory / "member"));
+        TRY_VOID(check_never_ran(member));
         member.file = directory / "member/snap/db";
         member.data_dir = directory / "import";
         member.skip_hash_check = true;  // etcdutl has verified and removed it

@@ -68,20 +68,6 @@ base::Result<Identity> ask_cluster(const IdentityOptions& config) {
     return out;
 }
 
-base::Result<Identity> join(const IdentityOptions& config) {
-    const auto until = std::chrono::steady_clock::now() + kJoinPatience;
-    for (;;) {
-        auto identity = ask_cluster(config);
-        if (identity) return identity;
-        const auto code = identity.error().code;
-        if (code == base::Code::kFailedPrecondition || code == base::Code::kInvalidArgument ||
-            std::chrono::steady_clock::now() > until)
-            return identity.error().with_context("--join");
-        LOG_INFO("store", "--join: {}; retrying", identity.error().message);
-        std::this_thread::sleep_for(kJoinPause);
-    }
-}
-
 Identity configured(const IdentityOptions& config) {
     Identity out;
     out.id = member_id(config.cluster_token, config.name);
@@ -91,6 +77,49 @@ Identity configured(const IdentityOptions& config) {
     std::sort(members.begin(), members.end());
     out.cluster = cluster_id(config.cluster_token, members);
     return out;
+}
+
+// Unlike ask_cluster(), it needs no client port, but a peer's membership may be outdated.
+base::Result<Identity> ask_join_peers(const IdentityOptions& config) {
+    const Identity own = configured(config);
+    TRY(auto reports, raft::inquire({own.cluster, raft::NodeId(own.id), config.join_peers,
+                                     config.peer_tls, kInquiryTimeout}));
+    std::erase_if(reports, [](const auto& r) { return r.membership.config.members().empty(); });
+    if (reports.empty()) return base::unavailable("no peer reports a cluster");
+    const auto& newest =
+        *std::ranges::max_element(reports, {}, [](const auto& r) { return r.membership.commit; });
+    if (!std::ranges::all_of(reports, [&](auto& r) { return r.cluster_id == newest.cluster_id; }))
+        return base::unavailable("the peers belong to different clusters; stop the outdated ones");
+    Identity out{.cluster = newest.cluster_id,
+                 .others = kvstore::to_members(newest.membership.config),
+                 .joined = true};
+    for (const kvstore::Member& m : out.others)
+        if (std::ranges::count(m.peer_urls, config.advertise_peer) > 0) out.id = m.id.value();
+    if (out.id == 0) return not_a_member(config.advertise_peer);
+    std::erase_if(out.others, [&](const auto& m) { return m.id.value() == out.id; });
+    return out;
+}
+
+base::Result<Identity> join(const IdentityOptions& config) {
+    const char* const step = config.join_peers.empty() ? "--join" : "cannot join the cluster";
+    for (const auto began = std::chrono::steady_clock::now();;) {
+        auto identity = config.join.empty() ? ask_join_peers(config) : ask_cluster(config);
+        if (!identity && identity.error().code != base::Code::kFailedPrecondition &&
+            !config.join.empty() && !config.join_peers.empty())
+            if (auto second = ask_join_peers(config);
+                second || second.error().code == base::Code::kFailedPrecondition)
+                identity = std::move(second);
+        if (identity) return identity;
+        const auto waited = std::chrono::steady_clock::now() - began;
+        const auto code = identity.error().code;
+        // A peer learns of this member's addition with the leader's next message.
+        const bool may_lag = !config.join_peers.empty() && waited < kInquiryTimeout;
+        if ((code == base::Code::kFailedPrecondition && !may_lag) ||
+            code == base::Code::kInvalidArgument || waited > kJoinPatience)
+            return identity.error().with_context(step);
+        LOG_INFO("store", "{}: {}; retrying", step, identity.error().message);
+        std::this_thread::sleep_for(kJoinPause);
+    }
 }
 
 // A restore changes the cluster's ID, but derives the members' IDs from the token.
@@ -177,7 +206,7 @@ base::Result<Identity> join_as_host(IdentityOptions config) {
 
 base::Result<Identity> first_identity(const IdentityOptions& config) {
     if (!config.peers_file.empty()) return join_as_host(config);
-    if (!config.join.empty()) return join(config);
+    if (!config.join.empty() || !config.join_peers.empty()) return join(config);
     return configured(config);
 }
 

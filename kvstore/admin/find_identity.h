@@ -23,6 +23,8 @@ struct IdentityOptions {
     // Set on a host that coxctl has set up: its KnownPeers. Such a member never founds a cluster.
     std::string peers_file;
     std::optional<net::ClientTls> peer_tls;  // nullopt: plain text
+    // Peer URLs of a running cluster to join. They are asked if `join` is empty or gives no result.
+    std::vector<std::string> join_peers;
 };
 
 // Locks the data directory; Unavailable if another process holds it, even under an earlier name.

@@ -10,6 +10,8 @@
 #include "kvstore/replica/errors.h"
 #include "kvstore/replica/member_codec.h"
 #include "kvstore/replica/replica_impl.h"
+#include "kvstore/settings.h"
+#include "raft/wal/record.h"
 
 namespace kvstore {
 
@@ -21,7 +23,9 @@ using raft::Term;
 
 namespace {
 
-constexpr std::size_t kMaxProposalBytes = 8U << 20U;
+// A proposal of this size is alone in its entry, and the entry in its record and its frame.
+constexpr std::size_t kMaxProposalBytes = raft::wal::kMaxRecord - (512U << 10U);
+static_assert(kLargestRequestBytes <= kMaxProposalBytes);
 constexpr base::Millis kPeerWarningInterval{30'000};
 
 // Request numbers that no earlier run of this member has used.

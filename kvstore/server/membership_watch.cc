@@ -60,6 +60,7 @@ void MembershipWatch::publish(const Member& own) {
     // A restored membership has the URLs already. An update that is not committed may be undone.
     Member wanted = own;
     wanted.client_urls = {options_.client_url};
+    if (options_.client_url.empty()) wanted.client_urls.clear();
     if (!options_.peer_url.empty()) wanted.peer_urls = {options_.peer_url};
     wanted.is_arbiter = options_.is_arbiter;
     const bool is_current =

@@ -22,7 +22,7 @@ class MembershipWatch {
   public:
     struct Options {
         std::string name;
-        std::string client_url;
+        std::string client_url;            // empty: it has no client port
         std::function<void()> on_removed;  // called once
         // If it is set, the member publishes it too, and publishes again whenever the membership
         // differs. Otherwise the peer URLs are the operator's to update, as with etcd.

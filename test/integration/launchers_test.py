@@ -189,7 +189,7 @@ def a_detached_etcd_outlives_its_launcher_and_reads_its_variables():
 
 def errors_name_the_flag():
     fails("./etcd --name=a", "both ETCD_NAME and --name", ETCD_NAME="b")
-    fails("./etcd --force-new-cluster", "--force-new-cluster")
+    fails("./etcd --enable-v2", "--enable-v2")
     fails("./etcd --listen-client-urls=https://127.0.0.1:0", "--cert-file is required")
     fails(f"./etcd --listen-peer-urls=https://127.0.0.1:0 {TLS}", "--peer-cert-file is required")
     fails("./kube-apiserver", "--etcd-servers is required")

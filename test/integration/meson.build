@@ -22,7 +22,7 @@ alias_target('clients', grpc_client, chaos_client, check_history, contract_test,
 # What the tests run besides the two programs.
 programs = [coxswain_exe, coxctl_exe]
 also_runs = {'chaos': check_history, 'contract': contract_test, 'differential': differential_test, 'grpc_client': grpc_client,
-  'history': chaos_client, 'overload': flood, 'package': get_variable('installed', []), 'slow_hosts': check_history}
+  'history': chaos_client, 'libraries': archives, 'overload': flood, 'package': get_variable('installed', []), 'slow_hosts': check_history}
 # CI repeats these with ASan and UBSan, because the code that they reach has no unit test.
 sanitized = ['command_line', 'simulate_inputs', 'simulate_model', 'top']
 # These start first, so that the run does not end with one of them alone.
@@ -35,6 +35,7 @@ foreach name : ['etcd_api', 'etcd_auth', 'member', 'removal', 'leadership', 'kee
     'encryption_file', 'encryption_hosts', 'flow_control', 'handshakes', 'overload', 'sso', 'external_access', 'admission_config', 'admission_scope', 'server_files', 'dual_stack',
     'dual_stack_controllers', 'devices', 'upstream_flags', 'revocation', 'hardening', 'migration', 'migration_systemd', 'egress', 'limits', 'launchers', 'local_cluster', 'simulate',
     'simulate_inputs', 'simulate_model', 'simulate_check', 'simulate_gate', 'cluster_run', 'old_objects', 'write_semantics', 'api_surface', 'emulation',
+    'as_etcd', 'replace_etcd', 'libraries',
     'object_invariants', 'tenants', 'cluster_chaos', 'bench_etcd', 'election', 'separate_local', 'separate_hosts', 'coxctl', 'coxctl_habits']
   test(name, in_own_network, args: [python.full_path(), files(name + '_test.py')], protocol: 'tap', timeout: 600,
     suite: ['integration'] + (name in sanitized ? ['asan'] : []), depends: [programs, also_runs.get(name, [])],

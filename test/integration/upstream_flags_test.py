@@ -99,8 +99,10 @@ def the_table_matches_the_commands():
     }
     for flag in generate_reference.read_upstream_flags():
         alone = defined[(COMMANDS | {"etcd": "store"})[flag.component]]
-        if flag.name == "initial-cluster-state":  # it exists only under the name etcd
+        if flag.name in ("initial-cluster-state", "config-file", "peer-auto-tls"):  # only under the name etcd
             matches = flag.name not in alone
+        elif flag.name == "force-new-cluster":  # a control-plane node has coxctl recover
+            matches = flag.name in alone - defined["server"]
         elif flag.name == "etcd-prefix":  # it is fixed only with the embedded datastore
             matches = flag.name in alone
         elif flag.support == "same" or (flag.name, flag.support) == ("feature-gates", "checked"):

@@ -16,4 +16,6 @@ kvstore_renewals_test = executable('kvstore_renewals_test', 'renewals_test.cc', 
 test('kvstore_renewals', kvstore_renewals_test, suite: 'unit', protocol: 'gtest', timeout: 180)
 kvstore_backup_test = executable('kvstore_backup_test', 'backup_test.cc', 'checkpoint_test.cc', dependencies: [kv_restore_dep, dep_gtest])
 test('kvstore_backup', kvstore_backup_test, suite: 'unit', protocol: 'gtest', timeout: 180)
+kvstore_replicated_test = executable('kvstore_replicated_test', 'replicated_test.cc', dependencies: [kv_embedded_dep, dep_gtest])
+test('kvstore_replicated', kvstore_replicated_test, suite: 'unit', protocol: 'gtest', timeout: 300)
 subdir('replica')

@@ -30,7 +30,8 @@ ALLOWED["tools"] = {"tools", *ALLOWED}
 HOST_LAYERS = re.findall(r"^subdir\('(\w+)'\)", (ROOT / "hosts/meson.build").read_text(), re.M)
 # Folders that only these others may include.
 USERS = {
-    "kvstore/admin/": ("hosts/", "tools/"),
+    "kvstore/admin/": ("hosts/", "tools/", "kvstore/assembly/"),
+    "kvstore/assembly/": ("tools/",),
     "tools/coxswain/": (),
     "tools/coxctl/": (),
 }

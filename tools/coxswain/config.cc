@@ -82,6 +82,7 @@ base::Status complete(ConfigReader& reader, Commands commands) {
     c->tls.limits.only_tls13 = c->tls_min_version.ends_with('3');
     c->tls.limits.cipher_suites = c->cipher_suites;
     if (c->store.auto_tls && !c->insecure) TRY_VOID(use_auto_tls(c));
+    if (c->store.peer_auto_tls) TRY_VOID(use_peer_auto_tls(c));
     const std::string scheme = c->insecure ? "http://" : "https://";
     // What others are told of an address to listen on, where nothing else is said.
     const auto advertise = [](const std::string& listen, const char* flag,

@@ -10,10 +10,6 @@
 
 namespace tools {
 
-// An entry of the log and a frame between members hold 64 MiB; the command around a request is
-// small. Larger requests are refused, whatever --max-request-bytes says.
-inline constexpr std::int64_t kMaxRequestBytes = std::int64_t{63} << 20;
-
 // True for 127.0.0.0/8, ::1 and "localhost".
 bool is_loopback(const std::string& host);
 // InvalidArgument names the flag.

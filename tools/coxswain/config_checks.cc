@@ -210,6 +210,9 @@ base::Status validate(const Config& c, Commands commands) {
         TRY_VOID(check_file(c.tls.key, "--key-file"));
         TRY_VOID(check_pair(c.tls.client_certificate, c.tls.client_key, "--client"));
     }
+    if (c.store.force_new_cluster && !c.host_dir.empty())
+        return base::invalid_argument(
+            "--force-new-cluster does not work on a node that coxctl has set up");
     if (!c.store.vip.empty() && c.host_dir.empty())
         return base::invalid_argument("--vip works only on a node that coxctl has set up");
     if (!c.store.pod_network.empty()) {

@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include <CLI/CLI.hpp>
+#include <atomic>
 #include <csignal>
 #include <cstdio>
 #include <fstream>
@@ -79,8 +80,8 @@ void wait_for_signal(const sigset_t& set) {
 }
 
 // The process ends as on a signal: everything is stopped in order.
-void stop_when_removed(tools::StoreRole& store) {
-    store.on_removed([] { kill(getpid(), SIGTERM); });
+void stop_process() {
+    kill(getpid(), SIGTERM);
 }
 
 // For --shutdown-delay-duration, or until the next signal.
@@ -126,16 +127,54 @@ Config without_agent(Config config) {
     return config;
 }
 
-int run_store(const Config& config, const sigset_t& signals) {
+// As etcd, a member is ready once it serves. False after a signal.
+bool notify_when_serving(tools::StoreRole& store, const sigset_t& signals) {
+    if (!tools::has_service_manager()) return true;
+    auto extended = std::chrono::steady_clock::now();
+    const auto serves = [&] {
+        // Fetching a large database may take longer than the unit's start timeout.
+        const auto now = std::chrono::steady_clock::now();
+        if (now - extended > std::chrono::seconds(5) && store.has_leader()) {
+            extended = now;
+            tools::notify_service_manager("EXTEND_TIMEOUT_USEC=30000000");
+        }
+        return store.serves();
+    };
+    if (!wait_until_current(serves, "this member is not ready: it waits for a quorum and its data",
+                            signals))
+        return false;
+    tools::notify_service_manager("READY=1");
+    return true;
+}
+
+// Without exiting, because etcd's units do not restart a process that exits by itself.
+int restart_in_place() {
+    std::vector<char*> argv(g_command_line.size() + 1);
+    std::ranges::transform(g_command_line, argv.begin(), [](auto& word) { return word.data(); });
+    ::execvp(argv[0], argv.data());
+    return fail(base::errno_error(errno, "cannot restart " + g_command_line.front()));
+}
+
+int serve_store(const Config& config, const sigset_t& signals, std::atomic<bool>& restarts) {
     auto store = tools::StoreRole::start(without_agent(config));
     if (!store) return fail(store.error());
-    stop_when_removed(**store);
+    (*store)->on_end(stop_process, [&restarts] {
+        if (base::g_is_exiting) return;
+        restarts = true;
+        stop_process();
+    });
     const auto keys = keep_keys(config, store->get());
     if (!keys) return fail(keys.error());
-    wait_for_signal(signals);
+    if (notify_when_serving(**store, signals)) wait_for_signal(signals);
     (*store)->leave();
-    serve_on(config, signals);
+    if (!restarts) serve_on(config, signals);
     return 0;
+}
+
+int run_store(const Config& config, const sigset_t& signals) {
+    std::atomic<bool> restarts = false;
+    const int status = serve_store(config, signals, restarts);
+    return restarts && status == 0 ? restart_in_place() : status;
 }
 
 int run_apiserver(const Config& config, const sigset_t& signals) {
@@ -200,7 +239,7 @@ void notify_when_ready(tools::ApiRole& api) {
 int run_server(const Config& config, const sigset_t& signals) {
     auto store = tools::StoreRole::start(config);
     if (!store) return fail(store.error());
-    stop_when_removed(**store);
+    (*store)->on_end(stop_process, tools::restart_self);
     const auto keys = keep_keys(config, store->get());
     if (!keys) return fail(keys.error());
     if (!config.serves_api()) return run_without_api(signals, **store, keys->get());

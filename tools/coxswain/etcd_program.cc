@@ -2,6 +2,9 @@
 
 #include <fmt/format.h>
 
+#include <filesystem>
+#include <utility>
+
 #include "base/log.h"
 #include "hosts/system/own_address.h"
 #include "net/http.h"
@@ -43,9 +46,20 @@ base::Status require_tls_file(const std::string& path, const char* flag) {
     return base::invalid_argument(fmt::format("{} is required for an https URL", flag));
 }
 
+// As in etcd.
+void prefer_certificate(const char* flag, const net::TlsFiles& files, bool* is_automatic) {
+    if (!files.certificate.empty() && std::exchange(*is_automatic, false))
+        LOG_WARN("main", "ignoring {}, because a certificate is set", flag);
+}
+
 base::Status complete_listeners(Config* c) {
     StoreConfig& store = c->store;
     store.client_cert_auth = store.client_cert_auth || !c->tls.ca.empty();
+    prefer_certificate("--auto-tls", c->tls, &store.auto_tls);
+    prefer_certificate("--peer-auto-tls", store.peer_tls, &store.peer_auto_tls);
+    if (store.auto_tls && store.client_cert_auth)
+        return base::invalid_argument(
+            "--auto-tls cannot be combined with --client-cert-auth or --trusted-ca-file");
     for (std::string& listen : store.listen_client) {
         TRY(const MemberUrl url,
             complete_listener("--listen-client-urls", &listen, &store.advertise_client));
@@ -56,13 +70,14 @@ base::Status complete_listeners(Config* c) {
     }
     TRY(const MemberUrl peer,
         complete_listener("--listen-peer-urls", &store.listen_peer, &store.advertise_peer));
-    if (!peer.is_secure) return {};
+    store.peer_auto_tls = store.peer_auto_tls && peer.is_secure;
+    if (!peer.is_secure || store.peer_auto_tls) return {};
     TRY_VOID(require_tls_file(store.peer_tls.certificate, "--peer-cert-file"));
     return require_tls_file(store.peer_tls.ca, "--peer-trusted-ca-file");
 }
 
 // A member joins through the others' client ports, which etcd's flags do not name. Unless --join
-// does, they are assumed to be like its own.
+// does, they are assumed to be like its own. If that fails, it asks their peer ports.
 base::Status join_existing_cluster(const std::string& name, StoreConfig* store) {
     const std::vector<std::string> members = std::exchange(store->initial_cluster, {});
     if (!store->join.empty()) return {};
@@ -71,7 +86,9 @@ base::Status join_existing_cluster(const std::string& name, StoreConfig* store) 
         TRY(const MemberUrl peer,
             MemberUrl::parse("--initial-cluster", member.substr(member.find('=') + 1)));
         url.endpoint.host = peer.endpoint.host;
-        if (!member.starts_with(name + "=")) store->join.push_back(url.text());
+        if (member.starts_with(name + "=")) continue;
+        store->join.push_back(url.text());
+        store->join_peers.push_back(peer.text());
     }
     // With no other member, an empty directory fails to join instead of founding a cluster.
     if (store->join.empty()) store->join = {store->advertise_client};
@@ -85,6 +102,11 @@ base::Status complete_etcd(Config* config) {
     config->is_etcd = true;
     config->is_test_fixture = store.without_fsync;
     TRY_VOID(complete_listeners(config));
+    // With etcd's default directory, which must not be overlooked for an empty one.
+    if (std::error_code ec; store.data_dir == StoreConfig().data_dir &&
+                            !std::filesystem::exists(store.data_dir, ec) &&
+                            std::filesystem::exists(config->name + ".etcd", ec))
+        store.data_dir = config->name + ".etcd";
     if (store.initial_cluster.size() == 1) store.initial_cluster.clear();
     store.restored_cluster = store.initial_cluster;
     if (store.initial_cluster_state != "existing") return {};

@@ -7,7 +7,6 @@
 #include <stop_token>
 #include <utility>
 
-#include "base/blocking.h"
 #include "base/file.h"
 #include "base/log.h"
 #include "base/metrics.h"
@@ -19,30 +18,22 @@
 #include "hosts/agent/staged_restore.h"
 #include "hosts/backup/uploader.h"
 #include "hosts/system/own_address.h"
-#include "hosts/node/self_restart.h"
-#include "kvstore/admin/data_directory.h"
 #include "kvstore/admin/etcd_directory.h"
 #include "kvstore/admin/find_identity.h"
-#include "kvstore/admin/member_id.h"
-#include "kvstore/admin/self_repair.h"
+#include "kvstore/admin/known_peers.h"
+#include "kvstore/assembly/client_ports.h"
+#include "kvstore/assembly/running_member.h"
 #include "kvstore/backup/snapshot_series.h"
-#include "kvstore/lanes.h"
 #include "kvstore/local_client.h"
 #include "kvstore/node.h"
 #include "kvstore/remote_client.h"
-#include "kvstore/replica/host.h"
-#include "kvstore/server/browser_guard.h"
 #include "kvstore/server/etcd_service.h"
-#include "kvstore/server/json_gateway.h"
 #include "kvstore/server/jwt.h"
-#include "kvstore/server/leader_calls.h"
-#include "kvstore/server/membership_watch.h"
 #include "kvstore/server/store_metrics.h"
 #include "net/tls_session.h"
 #include "net/client.h"
-#include "net/grpc.h"
-#include "raft/core/core.h"
 #include "hosts/node/lineage.h"
+#include "tools/coxswain/forced_cluster.h"
 
 namespace tools {
 
@@ -63,7 +54,10 @@ std::optional<net::ClientTls> member_client_tls(const Config& c) {
 }
 
 std::optional<net::ClientTls> peer_client_tls(const Config& c) {
-    return c.uses_tls(c.store.listen_peer) ? std::optional(c.peer_files().client()) : std::nullopt;
+    if (!c.uses_tls(c.store.listen_peer)) return std::nullopt;
+    net::ClientTls out = c.peer_files().client();
+    out.skip_verify = c.store.peer_auto_tls;
+    return out;
 }
 
 IdentityOptions identity_options(const Config& c) {
@@ -76,39 +70,18 @@ IdentityOptions identity_options(const Config& c) {
             c.store.join_user,
             member_client_tls(c),
             peers_file(c),
-            peer_client_tls(c)};
+            peer_client_tls(c),
+            c.store.join_peers};
 }
 
-constexpr base::Millis kDrain{2000};
-// What a request's message may have beside the request, as for etcd: a little more is told so in
-// its words, and what is larger by gRPC.
-constexpr std::size_t kMessageOverhead = 512 << 10;
-// An arbiter serves no reads, and writes do not wait for it while the servers are up.
-constexpr std::size_t kArbiterBufferBytes = 4 << 20;
 constexpr base::Millis kSnapshotCheck{1000};
 // A new cluster has stored its keyring by then.
 constexpr std::chrono::seconds kFirstSnapshotDelay{30};
 using Clock = std::chrono::system_clock;
 
-std::vector<kvstore::Member> initial_members(const Config& c) {
-    std::vector<kvstore::Member> out;
-    auto add = [&](const std::string& name, const std::string& peer_url) {
-        kvstore::Member m;
-        m.id = raft::NodeId(member_id(c.store.cluster_token, name));
-        m.name = name;
-        m.peer_urls = {peer_url};
-        // Client URLs are published through the log later: what the log begins with must be the
-        // same on every member.
-        out.push_back(std::move(m));
-    };
-    for (const auto& text : c.store.initial_cluster)
-        add(text.substr(0, text.find('=')), text.substr(text.find('=') + 1));
-    if (out.empty()) add(c.name, advertised_peer(c));
-    return out;
-}
-
 net::ServerTls peer_port_tls(const Config& c) {
-    net::ServerTls out = c.peer_files().server(net::ClientAuth::kRequire);
+    net::ServerTls out = c.peer_files().server(c.store.peer_auto_tls ? net::ClientAuth::kNone
+                                                                     : net::ClientAuth::kRequire);
     if (!c.store.peer_crl.empty()) out.revoked = net::PemSource::from_file(c.store.peer_crl);
     out.allowed_names = c.store.peer_allowed_cn;
     out.denied_names = {hosts::kKubeletClientUser};
@@ -138,7 +111,7 @@ base::Result<std::shared_ptr<const kvstore::Jwt>> token_signer(const Config& c) 
 
 // Every setting whose parsing can fail belongs here, so that StoreRole::check() covers it.
 struct ParsedSettings {
-    decltype(kvstore::Node::Options::auto_compaction) auto_compaction;
+    kvstore::AutoCompactor::Options auto_compaction;
     kvstore::EtcdServiceOptions service;
 
     static base::Result<ParsedSettings> from(const Config& c) {
@@ -153,169 +126,56 @@ struct ParsedSettings {
     }
 };
 
-struct RunningStoreRole final : StoreRole {
-    RunningStoreRole(const Config& c, Identity i)
-        : config(c), identity(std::move(i)), loop("store") {}
-    ~RunningStoreRole() override { stop(); }
+std::vector<kvstore::ClientPort> client_ports(const Config& c) {
+    std::vector<kvstore::ClientPort> out;
+    const auto tls_if = [&](bool is_secure) {
+        return is_secure ? std::optional(client_port_tls(c)) : std::nullopt;
+    };
+    for (const auto& where : c.store.listen_client)
+        out.push_back({"--listen-client", where, tls_if(c.uses_tls(where))});
+    for (const auto& url : c.store.listen_metrics)
+        out.push_back({"--listen-metrics-urls", url, tls_if(url.starts_with("https://")), true});
+    return out;
+}
 
-    std::shared_ptr<kvstore::Client> client(base::Loop& home) override {
-        if (etcd) return kvstore::make_remote_client(home, *etcd);
-        return kvstore::make_local_client(home, loop, *node);
+// What a member of `coxswain` does beyond the datastore: its agent, and scheduled snapshots.
+struct HostDuties final : kvstore::MemberService {
+    explicit HostDuties(const Config& c) : config(c) {}
+
+    base::Status open(base::Loop& store_loop, kvstore::Node& store_node) override {
+        loop = &store_loop;
+        node = &store_node;
+        if (config.host_dir.empty()) check_own_url();
+        TRY_VOID(begin_snapshots());
+        if (!config.host_dir.empty()) start_agent();
+        return {};
     }
 
-    base::Task<etcdserverpb::MemberListResponse> members() override {
-        using List = base::Result<etcdserverpb::MemberListResponse>;
-        if (etcd) co_return base::unavailable("this node still serves from etcd");
-        auto start = [this](base::UniqueFunction<void(List)> resolve) {
-            loop.post([this, done = std::move(resolve)]() mutable {
-                node->member_list(false, std::move(done));
-            });
-        };
-        co_return co_await base::suspend<List>(std::move(start));
+    base::Awaitable<void> drain() override {
+        snapshots.reset();
+        stopping.request_stop();  // a snapshot that is being saved
+        if (node_agent) co_await node_agent->stop();
     }
 
-    void on_removed(std::function<void()> f) override {
-        if (!started) return;
-        loop.run_and_wait([&] {
-            when_removed = std::move(f);
-            if (is_removed) when_removed();
-        });
+    void close() override {
+        node_agent.reset();
+        uploader.reset();
     }
 
-    NodeAgent* agent() override { return node_agent.get(); }
-
-    void leave() override {
-        if (started) loop.run_and_wait([&] { node->leave(); });
-    }
-
-    void stop() override {
-        if (!std::exchange(started, false)) return;
-        base::run_on(loop, [this] { return close(); });
-        loop.stop();
-        loop.join();
-    }
-
-    base::Status open() {
-        TRY(ParsedSettings settings, ParsedSettings::from(config));
-        kvstore::Machine::Options machine_options;
-        machine_options.directory = config.store.data_dir + "/db";
-        if (config.arbiter) {
-            machine_options.database.write_buffer_bytes = kArbiterBufferBytes;
-            machine_options.database.block_cache_bytes = kArbiterBufferBytes;
-        }
-        machine_options.now_ms = [] {
-            return std::chrono::duration_cast<base::Millis>(
-                       std::chrono::steady_clock::now().time_since_epoch())
-                .count();
-        };
-        machine_options.in_background = [this](kvstore::Lane lane,
-                                               base::UniqueFunction<void()> work,
-                                               base::UniqueFunction<void()> then) {
-            lanes.submit(lane, std::move(work), std::move(then));
-        };
-        TRY(machine, kvstore::Machine::open(std::move(machine_options)));
-
-        TRY(const net::Endpoint peer, net::Endpoint::parse(config.store.listen_peer));
-        kvstore::HostOptions host_options;
-        host_options.replica.id = raft::NodeId(identity.id);
-        host_options.replica.cluster_id = identity.cluster;
-        if (identity.joined)
-            host_options.replica.join_members = identity.others;
-        else
-            host_options.replica.initial_members = initial_members(config);
-        host_options.replica.heartbeat = base::Millis(config.store.settings.heartbeat_ms);
-        host_options.replica.election_min = base::Millis(config.store.settings.election_ms);
-        const raft::Deadlines deadlines = raft::deadlines_for(host_options.replica.election_min);
-        host_options.replica.request_timeout = deadlines.request;
-        host_options.replica.disk_stall = deadlines.disk_stall;
-        host_options.peers.ping = deadlines.ping;
-        host_options.peers.dial = deadlines.dial;
-        host_options.peers.stall = deadlines.stall;
-        host_options.peers.snapshot_stall = deadlines.snapshot_stall;
-        host_options.peers.snapshot_patience = deadlines.snapshot;
-        host_options.replica.leader_priority =
-            config.arbiter ? raft::kLowestPriority : raft::Priority{config.store.leader_priority};
-        host_options.replica.lease_reads = config.store.read_mode == "lease";
-        host_options.log_directory = config.store.data_dir + "/log";
-        host_options.peers.cluster_id = host_options.replica.cluster_id;
-        host_options.peers.id = host_options.replica.id;
-        host_options.peers.listen_host = peer.host;
-        host_options.peers.listen_port = peer.port;
-        host_options.peers.own_url = own_peer_url();
-        host_options.peers.client_tls = peer_client_tls(config);
-        if (host_options.peers.client_tls) host_options.peers.server_tls = peer_port_tls(config);
-        host_options.peers.membership = [this]() -> raft::CommittedMembership {
-            // Otherwise, two founders whose flags differ could each join the other.
-            if (!has_history(host->replica())) return {};
-            const raft::Log& log = host->replica().core().log();
-            return {log.commit(), log.config_at(log.commit())};
-        };
-        host_options.peers.is_removed = [this](raft::NodeId id) {
-            // A cluster that was restored from a checkpoint may use a removed member's ID again.
-            return host->replica().core().config().find(id) == nullptr && machine->has_removed(id);
-        };
-        host_options.peers.on_removed = [this](raft::NodeId) { note_removal(); };
-        TRY(host, kvstore::ReplicaHost::open(loop, std::move(host_options), *machine));
-
-        kvstore::Node::Options node_options{config.store.settings};
-        node_options.min_lease_ttl_seconds =
-            (config.store.settings.election_ms * 3 / 2 + 999) / 1000;
-        node_options.max_request_bytes = max_request_bytes();
-        node_options.auto_compaction = settings.auto_compaction;
-        leader_calls.emplace(loop, host->replica(), member_client_tls(config));
-        node_options.ask_leader = [this](const kvstore::Member& leader, std::string path,
-                                         std::string message, std::string token,
-                                         kvstore::Done<std::string> done) {
-            leader_calls->ask(
-                leader, {std::move(path), std::move(message), std::move(token), std::move(done)});
-        };
-        // An earlier release, or a crash, may have left no mark.
-        if (kvstore::has_committed_own_removal(host->replica())) {
-            TRY_VOID(mark_removed(config.store.data_dir, identity));
-            return check_not_removed(config.store.data_dir, identity);
-        }
-        host->replica().on_storage_state([](const base::Status& state) {
-            base::report_attempt(base::ConditionType::kDataDirectory, "", state);
-            if (state)
-                LOG_INFO("store", "the disk accepts writes again");
-            else
-                LOG_ERROR("store", "writes are blocked by the disk: {}", state.error().message);
-        });
-        machine->tokens().set_ttl(config.store.auth_token_ttl * 1000);
-        if (own_peer_url().empty()) check_own_url();
-        node = std::make_unique<kvstore::Node>(loop, *machine, host->replica(),
-                                               std::move(node_options));
-        auto is_in_vain = [options = identity_options(config), founder = identity] {
-            return has_founded_in_vain(options, founder);
-        };
-        repair.emplace(loop, *node,
-                       SelfRepair::Options{config.store.data_dir, peers_file(config), restart_self,
-                                           std::move(is_in_vain)});
-        return listen(std::move(settings.service));
-    }
-
-    void note_removal() {
-        if (std::exchange(is_removed, true)) return;
-        LOG_ERROR("store", "this member was removed from the cluster and is shutting down");
-        if (const auto marked = mark_removed(config.store.data_dir, identity); !marked)
-            LOG_ERROR("store", "cannot record the removal: {}", marked.error().message);
-        if (when_removed) when_removed();
-    }
-
-    std::size_t max_request_bytes() const {
-        return std::min<std::size_t>(config.store.settings.max_request_bytes, kMaxRequestBytes);
-    }
-
-    // A control-plane node registers it by itself. Empty for other members, as with etcd.
-    std::string own_peer_url() const {
-        return config.host_dir.empty() ? "" : advertised_peer(config);
+    std::optional<base::Awaitable<void>> serve(const std::shared_ptr<net::Exchange>& exchange,
+                                               kvstore::StoreMetrics& metrics) {
+        if (node_agent && exchange->target().starts_with(kNodePath))
+            return node_agent->serve(exchange);
+        if (exchange->request().path() != api::kProcessStatusPath) return std::nullopt;
+        metrics.refresh();
+        return serve_status(exchange);
     }
 
     // The others dial what the membership says, not what this member's flags do.
     void check_own_url() const {
         const auto listen = net::Endpoint::parse(config.store.listen_peer);
-        for (const auto& m : host->replica().members()) {
-            if (m.id != host->replica().id() || m.peer_urls.empty() || !listen) continue;
+        for (const auto& m : node->replica().members()) {
+            if (m.id != node->replica().id() || m.peer_urls.empty() || !listen) continue;
             const auto known = net::Endpoint::parse(m.peer_urls.front());
             if (!known || (known->port == listen->port && may_be_own(known->host))) continue;
             LOG_WARN("store",
@@ -325,55 +185,7 @@ struct RunningStoreRole final : StoreRole {
         }
     }
 
-    base::Status listen(kvstore::EtcdServiceOptions options) {
-        service = std::make_unique<net::GrpcService>(loop, max_request_bytes() + kMessageOverhead);
-        service->observe(kvstore::grpc_metrics());
-        metrics = std::make_unique<kvstore::StoreMetrics>(loop, *node);
-        kvstore::add_etcd_services(loop, *service, *node, std::move(options));
-        auto aside = [this](base::UniqueFunction<void()> work, base::UniqueFunction<void()> then) {
-            machine->in_background(kvstore::Lane::kRead, std::move(work), std::move(then));
-        };
-        // Bytes are a third longer in JSON.
-        gateway = std::make_unique<kvstore::JsonGateway>(
-            *service, std::move(aside), std::max(std::size_t{4} << 20, 2 * max_request_bytes()));
-        for (const auto& where : config.store.listen_client) {
-            net::ServerHandlers others;
-            others.on_exchange = [this](std::shared_ptr<net::Exchange> exchange) {
-                if (node_agent && exchange->target().starts_with(kNodePath))
-                    return node_agent->serve(std::move(exchange));
-                if (exchange->request().path() == api::kProcessStatusPath)
-                    return serve_status(std::move(exchange));
-                if (kvstore::JsonGateway::serves(exchange->request().path()))
-                    return gateway->serve(std::move(exchange));
-                return kvstore::serve_etcd_http(*node, *metrics, std::move(exchange));
-            };
-            std::optional<net::ServerTls> tls;
-            if (config.uses_tls(where)) tls = client_port_tls(config);
-            TRY_VOID(listen_on("--listen-client", where, std::move(tls),
-                               kvstore::without_web_pages(service->handlers(std::move(others)))));
-        }
-        for (const auto& url : config.store.listen_metrics) {
-            net::ServerHandlers monitoring;
-            monitoring.on_exchange = [this](std::shared_ptr<net::Exchange> exchange) {
-                return kvstore::serve_etcd_http(*node, *metrics, std::move(exchange));
-            };
-            std::optional<net::ServerTls> tls;
-            if (url.starts_with("https://")) tls = client_port_tls(config);
-            TRY_VOID(
-                listen_on("--listen-metrics-urls", url, std::move(tls), std::move(monitoring)));
-        }
-        membership.emplace(
-            *kvstore::timers_of(loop), host->replica(),
-            kvstore::MembershipWatch::Options{config.name, client_url(config),
-                                              [this] { note_removal(); }, own_peer_url(),
-                                              config.arbiter});
-        TRY_VOID(begin_snapshots());
-        if (!config.host_dir.empty()) start_agent();
-        return {};
-    }
-
-    base::Awaitable<void> serve_status(std::shared_ptr<net::Exchange> exchange) {
-        metrics->refresh();
+    static base::Awaitable<void> serve_status(std::shared_ptr<net::Exchange> exchange) {
         base::ProcessStatus status = base::process_status();
         // Other callers get no more than /metrics shows.
         if (!exchange->peer() || !exchange->peer()->verified)
@@ -384,17 +196,17 @@ struct RunningStoreRole final : StoreRole {
     }
 
     void start_agent() {
-        auto made = NodeAgent::start(loop, {config.host_dir, snapshot_dir(), times,
-                                            [this] { return uploader ? uploader->error() : ""; },
-                                            kvstore::make_local_client(loop, loop, *node),
-                                            [this] { return origin().client_urls; }});
+        auto made = NodeAgent::start(*loop, {config.host_dir, snapshot_dir(), times,
+                                             [this] { return uploader ? uploader->error() : ""; },
+                                             kvstore::make_local_client(*loop, *loop, *node),
+                                             [this] { return origin().client_urls; }});
         if (made)
             node_agent = std::move(*made);
         else
             LOG_WARN("config", "coxctl cannot manage this node: {}", made.error().message);
     }
 
-    kvstore::SnapshotOrigin origin() const { return kvstore::SnapshotOrigin::of(host->replica()); }
+    kvstore::SnapshotOrigin origin() const { return kvstore::SnapshotOrigin::of(node->replica()); }
 
     std::string snapshot_dir() const {
         const std::string beside = config.store.data_dir + "/../snapshots";
@@ -416,10 +228,11 @@ struct RunningStoreRole final : StoreRole {
     base::Status begin_snapshots() {
         TRY(times, snapshot_times(config.store));
         if (config.store.snapshot_schedule.empty()) return {};
+        const std::uint64_t cluster = node->replica().cluster_id();
         config.store.snapshot_s3.proxy = config.api.proxy();
         if (!config.store.snapshot_s3.url.empty())
             uploader = std::make_unique<SnapshotUploader>(
-                SnapshotUploader::Options{config.store.snapshot_s3, snapshot_dir(), config.name, identity.cluster,
+                SnapshotUploader::Options{config.store.snapshot_s3, snapshot_dir(), config.name, cluster,
                                           static_cast<std::size_t>(config.store.snapshot_s3_keep)});
         next_snapshot = times(Clock::now());
         struct stat newest {};
@@ -433,9 +246,9 @@ struct RunningStoreRole final : StoreRole {
         // The uploader needs one of this cluster, and one of another cluster is no backup of it.
         kvstore::SnapshotOrigin saved;
         if (has_newest) saved = kvstore::SnapshotOrigin::read(files.back()).value_or(saved);
-        if (next_snapshot && saved.cluster != identity.cluster && (uploader || saved.cluster != 0))
+        if (next_snapshot && saved.cluster != cluster && (uploader || saved.cluster != 0))
             next_snapshot = std::min(*next_snapshot, Clock::now() + kFirstSnapshotDelay);
-        snapshots.emplace(loop);
+        snapshots.emplace(*loop);
         // The clock may be set meanwhile.
         snapshots->every(kSnapshotCheck, [this, last = Clock::now()]() mutable {
             const auto now = Clock::now();
@@ -457,9 +270,9 @@ struct RunningStoreRole final : StoreRole {
 
     void save_snapshot() {
         auto source =
-            std::make_shared<kvstore::SnapshotExport>(machine->shared_database(), origin());
+            std::make_shared<kvstore::SnapshotExport>(node->machine().shared_database(), origin());
         auto saved = std::make_shared<std::optional<base::Result<std::string>>>();
-        machine->in_background(
+        node->machine().in_background(
             kvstore::Lane::kLong,
             [series = snapshot_series(), name = config.name, source, saved,
              stop = stopping.get_token()] {
@@ -484,75 +297,96 @@ struct RunningStoreRole final : StoreRole {
         LOG_INFO("store", "saved snapshot {}", *saved);
     }
 
-    base::Status listen_on(const char* flag, const std::string& where,
-                           std::optional<net::ServerTls> tls, net::ServerHandlers handlers) {
-        TRY(const net::Endpoint endpoint, net::Endpoint::parse(where));
-        net::ServerOptions options;
-        options.name = "etcd";
-        options.address = endpoint.host;
-        options.port = endpoint.port;
-        options.max_concurrent_streams = 100'000;
-        options.tls = std::move(tls);
-        auto server = std::make_unique<net::Server>(loop, std::move(options), std::move(handlers));
-        if (auto port = server->listen(); !port)
-            return port.error().with_context(std::string(flag) + " " + where);
-        servers.push_back(std::move(server));
-        return {};
-    }
-
-    base::Awaitable<void> close() {
-        snapshots.reset();
-        stopping.request_stop();  // a snapshot that is being saved
-        membership.reset();
-        if (node) node->state_guard().release();
-        if (leader_calls) leader_calls->stop_waiting();
-        if (node_agent) co_await node_agent->stop();
-        for (const auto& server : servers)
-            co_await server->stop(kDrain);
-        if (leader_calls) leader_calls->hang_up();
-        if (host) {
-            auto start = [this](base::UniqueFunction<void(int)> resolve) {
-                host->replica().stop([r = std::move(resolve)]() mutable { r(0); });
-            };
-            co_await base::suspend<int>(std::move(start));
-        }
-        // The next start need not apply so much again.
-        if (machine) (void)machine->database().sync();
-        servers.clear();
-        node_agent.reset();
-        uploader.reset();
-        gateway.reset();
-        service.reset();
-        metrics.reset();
-        repair.reset();
-        node.reset();
-        leader_calls.reset();
-        host.reset();
-        machine.reset();
-    }
-
     Config config;
-    Identity identity;
-    base::Loop loop;
-    kvstore::Lanes lanes{loop};
-    std::unique_ptr<kvstore::Machine> machine;
-    std::unique_ptr<kvstore::ReplicaHost> host;
-    std::unique_ptr<kvstore::Node> node;
-    std::unique_ptr<net::GrpcService> service;
-    std::unique_ptr<kvstore::StoreMetrics> metrics;
-    std::unique_ptr<kvstore::JsonGateway> gateway;
-    std::vector<std::unique_ptr<net::Server>> servers;
-    std::optional<kvstore::LeaderCalls> leader_calls;
-    std::optional<kvstore::MembershipWatch> membership;
-    std::optional<SelfRepair> repair;
+    base::Loop* loop = nullptr;
+    kvstore::Node* node = nullptr;
     std::optional<base::Timer> snapshots;
     std::unique_ptr<SnapshotUploader> uploader;
     std::unique_ptr<NodeAgent> node_agent;
     std::stop_source stopping;
     Times times;
     std::optional<Clock::time_point> next_snapshot;
-    std::function<void()> when_removed;
-    bool is_removed = false;
+};
+
+base::Result<kvstore::MemberOptions> member_options(const Config& c,
+                                                    const std::shared_ptr<HostDuties>& duties) {
+    TRY(ParsedSettings parsed, ParsedSettings::from(c));
+    kvstore::MemberOptions out;
+    out.identity = identity_options(c);
+    TRY(out.listen_peer, net::Endpoint::parse(c.store.listen_peer));
+    if (out.identity.peer_tls) out.peer_port_tls = peer_port_tls(c);
+    out.client_url = client_url(c);
+    // A control-plane node registers it by itself. Other members do not, as with etcd.
+    out.updates_peer_url = !c.host_dir.empty();
+    out.settings = c.store.settings;
+    out.auto_compaction = parsed.auto_compaction;
+    out.leader_priority = c.store.leader_priority;
+    out.lease_reads = c.store.read_mode == "lease";
+    out.is_arbiter = c.arbiter;
+    out.token_ttl_seconds = c.store.auth_token_ttl;
+    out.services = {kvstore::make_client_ports({client_ports(c), std::move(parsed.service),
+                                                std::bind_front(&HostDuties::serve, duties)}),
+                    duties};
+    return out;
+}
+
+// Completes or begins whatever replaces the data directory's content before the member opens it.
+base::Status prepare_directory(const Config& c) {
+    RestoreRequest own{.data_dir = c.store.data_dir,
+                       .name = c.name,
+                       .token = c.store.cluster_token,
+                       .advertise_peer = {advertised_peer(c)}};
+    if (!c.store.force_new_cluster) own.initial_cluster = c.store.restored_cluster;
+    TRY_VOID(base::make_directories(c.store.data_dir, 0700));
+    if (c.is_etcd) TRY_VOID(import_etcd_directory(own));
+    TRY_VOID(install_committed_restore(c.store.data_dir));
+    TRY_VOID(check_not_replaced(c.store.data_dir));
+    return c.store.force_new_cluster ? force_new_cluster(own) : forget_forced_cluster(own.data_dir);
+}
+
+struct RunningStoreRole final : StoreRole {
+    ~RunningStoreRole() override { stop(); }
+
+    std::shared_ptr<kvstore::Client> client(base::Loop& home) override {
+        if (etcd) return kvstore::make_remote_client(home, *etcd);
+        return kvstore::make_local_client(home, member->loop(), member->node());
+    }
+
+    base::Task<etcdserverpb::MemberListResponse> members() override {
+        using List = base::Result<etcdserverpb::MemberListResponse>;
+        if (etcd) co_return base::unavailable("this node still serves from etcd");
+        auto start = [this](base::UniqueFunction<void(List)> resolve) {
+            member->loop().post([this, done = std::move(resolve)]() mutable {
+                member->node().member_list(false, std::move(done));
+            });
+        };
+        co_return co_await base::suspend<List>(std::move(start));
+    }
+
+    void on_end(std::function<void()> removed, std::function<void()> restart) override {
+        if (!started) return;
+        member->on_end([removed, restart](kvstore::MemberEnd end) {
+            end == kvstore::MemberEnd::kRemoved ? removed() : restart();
+        });
+    }
+
+    bool serves() override { return started && member->readiness() == kvstore::Readiness::kServing; }
+    bool has_leader() override {
+        return started && member->readiness() != kvstore::Readiness::kNoLeader;
+    }
+
+    NodeAgent* agent() override { return duties ? duties->node_agent.get() : nullptr; }
+
+    void leave() override {
+        if (started) member->loop().run_and_wait([&] { member->node().leave(); });
+    }
+
+    void stop() override {
+        if (std::exchange(started, false)) member->stop();
+    }
+
+    std::shared_ptr<HostDuties> duties;
+    std::unique_ptr<kvstore::RunningMember> member;
     std::optional<kvstore::RemoteClientOptions> etcd;  // if set, nothing else is started
     bool started = false;
 };
@@ -569,29 +403,18 @@ base::Status StoreRole::check(const Config& config) {
 }
 
 base::Result<std::unique_ptr<StoreRole>> StoreRole::start(const Config& config) {
+    auto impl = std::make_unique<RunningStoreRole>();
     if (!config.store.etcd_server.empty()) {
         TRY(const auto endpoint, net::Endpoint::parse(config.store.etcd_server));
-        auto impl = std::make_unique<RunningStoreRole>(config, Identity());
         impl->etcd = kvstore::RemoteClientOptions{{endpoint}, config.store.etcd_tls.client()};
         return impl;
     }
     if (config.store.without_fsync) base::do_without_syncs();
-    TRY_VOID(base::make_directories(config.store.data_dir, 0700));
-    if (config.is_etcd)
-        TRY_VOID(import_etcd_directory({.data_dir = config.store.data_dir,
-                                        .name = config.name,
-                                        .token = config.store.cluster_token,
-                                        .initial_cluster = config.store.restored_cluster,
-                                        .advertise_peer = {advertised_peer(config)}}));
-    TRY_VOID(install_committed_restore(config.store.data_dir));
-    TRY_VOID(check_not_replaced(config.store.data_dir));
-    TRY(Identity identity, find_identity(identity_options(config)));
-    auto impl = std::make_unique<RunningStoreRole>(config, std::move(identity));
-    impl->loop.start();
-    base::Status opened;
-    impl->loop.run_and_wait([&] { opened = impl->open(); });
+    impl->duties = std::make_shared<HostDuties>(config);
+    TRY(kvstore::MemberOptions options, member_options(config, impl->duties));
+    TRY_VOID(prepare_directory(config));
+    TRY(impl->member, kvstore::RunningMember::start(std::move(options)));
     impl->started = true;
-    if (!opened) return opened.error();
     return impl;
 }
 

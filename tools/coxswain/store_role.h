@@ -25,9 +25,12 @@ class StoreRole {
     virtual std::shared_ptr<kvstore::Client> client(base::Loop& home) = 0;
     // As this member knows them. For any loop.
     virtual base::Task<etcdserverpb::MemberListResponse> members() = 0;
-    // Called once, on the store's loop, when this member's removal has committed, even if that
-    // was before this call.
-    virtual void on_removed(std::function<void()> f) = 0;
+    // One of them is called, once and on the store's loop, when this member's removal has committed
+    // or its process must restart to replace its data, even if that was before this call.
+    virtual void on_end(std::function<void()> removed, std::function<void()> restart) = 0;
+    // Whether it knows a leader, has the cluster's data, and has published its client URL.
+    virtual bool serves() = 0;
+    virtual bool has_leader() = 0;
     // Null unless coxctl manages this node. Valid until stop().
     virtual NodeAgent* agent() = 0;
     // Its health checks send clients elsewhere from here on; requests are served as before.

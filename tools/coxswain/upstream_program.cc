@@ -18,6 +18,7 @@
 #include "kvstore/node.h"
 #include "net/pki.h"
 #include "scheduler/configuration.h"
+#include "tools/coxswain/etcd_config_file.h"
 #include "tools/coxswain/etcd_program.h"
 
 namespace tools {
@@ -138,14 +139,15 @@ base::Result<bool> UpstreamProgram::configure(std::span<const std::string> argum
     api::g_reports_binary_version = std::ranges::any_of(
         arguments, [](const auto& word) { return word.starts_with("--emulated-version"); });
     words.insert(words.end(), arguments.begin(), arguments.end());
-    const hosts::upstream_flags::Invocation invocation{
+    hosts::upstream_flags::Invocation invocation{
         .component = component,
         .arguments = std::move(words),
         .getenv = ::getenv,
         .is_defined = [&app](const std::string& name) {
             return !name.empty() && app.get_option_no_throw("--" + name) != nullptr;
         }};
-    TRY(const auto translated, translate_program(invocation));
+    TRY(const auto translated,
+        is_etcd ? translate_etcd(std::move(invocation)) : translate_program(invocation));
     if (translated.wants_help) print_help(*this);
     if (translated.wants_version && is_etcd)
         fmt::print("etcd Version: {}\n", kvstore::Node::kEtcdVersion);

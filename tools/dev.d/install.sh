@@ -121,7 +121,7 @@ need_compiler() {
 need_clients() { need etcd-client etcd-server nghttp2-client openssl curl make @network @kubectl; }
 
 need_tests() {
-    need tmux python3-pytest libgrpc++-dev protobuf-compiler-grpc @compiler @clients @formatters @stages @npm @containers @yaml
+    need cmake tmux python3-pytest libgrpc++-dev protobuf-compiler-grpc @compiler @clients @formatters @stages @npm @containers @yaml
     (from_conda coredns coredns coredns=1.8.4) || say "skipping the test that needs CoreDNS"
     from_npm etcd3 etcd3@1.1.2
     from_npm oidc oidc-provider@8.8.1

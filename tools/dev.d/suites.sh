@@ -23,6 +23,7 @@ run_suite() {
 
 run_micro() { release bench/micro/micro; build/bench/micro/micro "$@"; }
 run_emulation() { KUBERNETES_VERSION=${KUBERNETES_VERSION:-1.34} python3 test/conformance/emulation.py "$@"; }
+run_patroni() { python3 test/integration/replace_etcd_test.py --patroni; }
 run_load() { test/integration/in_own_network python3 test/conformance/load.py "$@"; }
 
 run_tutorial() {

@@ -1,0 +1,140 @@
+#include "tools/coxswain/etcd_config_file.h"
+
+#include <fmt/format.h>
+
+#include <boost/json/serialize.hpp>
+#include <boost/json/value.hpp>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "api/codec/yaml.h"
+#include "base/file.h"
+#include "hosts/upstream_flags/table.h"
+
+namespace tools {
+namespace {
+
+namespace json = boost::json;
+namespace upstream = hosts::upstream_flags;
+
+// Removes the flag from the arguments, and returns its last value, or else its variable's.
+base::Result<std::string> take_config_file(upstream::Invocation* invocation) {
+    std::string path;
+    std::vector<std::string> others;
+    const std::vector<std::string>& words = invocation->arguments;
+    for (std::size_t i = 0; i < words.size(); ++i) {
+        const std::string flag = words[i].substr(0, words[i].find('='));
+        if (flag != "--config-file" && flag != "-config-file")
+            others.push_back(words[i]);
+        else if (flag != words[i])
+            path = words[i].substr(flag.size() + 1);
+        else if (++i < words.size())
+            path = words[i];
+        else
+            return base::invalid_argument("--config-file: a value is required");
+    }
+    invocation->arguments = std::move(others);
+    const char* variable = invocation->getenv("ETCD_CONFIG_FILE");
+    return path.empty() && variable != nullptr ? variable : path;
+}
+
+base::Result<std::string> scalar_text(const json::value& value) {
+    if (value.is_structured())
+        return base::invalid_argument("expected a value or a list of values");
+    if (value.is_null()) return std::string();
+    return value.is_string() ? std::string(value.get_string()) : json::serialize(value);
+}
+
+base::Result<std::string> flag_text(const std::string& flag, const json::value& value) {
+    // Go reads a duration from a number of nanoseconds. No other one has an effect here.
+    if (flag.ends_with("watch-progress-notify-interval") && value.is_int64())
+        return value == 0 ? "" : fmt::format("{}ms", value.get_int64() / 1'000'000);
+    if (!value.is_array()) return scalar_text(value);
+    std::string out;
+    for (const json::value& item : value.get_array()) {
+        TRY(const std::string text, scalar_text(item));
+        out += (out.empty() ? "" : ",") + text;
+    }
+    return out;
+}
+
+// The flag for a key in a section of TLS settings.
+std::string tls_flag(bool is_peer, const std::string& key) {
+    if (key.starts_with("allowed-")) return (is_peer ? "peer-cert-" : "client-cert-") + key;
+    return is_peer ? "peer-" + key : key;
+}
+
+class EtcdFileReader {
+  public:
+    base::Status read(const std::string& path) {
+        TRY(const std::string text, base::read_file(path));
+        TRY(const json::value settings, api::parse_yaml(text));
+        if (settings.is_null()) return {};
+        if (!settings.is_object()) return base::invalid_argument("expected keys with values");
+        for (const auto& [name, value] : settings.get_object()) {
+            const std::string key(name);
+            const bool is_peer = key == "peer-transport-security";
+            if (is_peer || key == "client-transport-security")
+                TRY_VOID(add_section(key, is_peer, value));
+            else
+                TRY_VOID(add(key, key, value));
+        }
+        return {};
+    }
+
+    std::vector<std::string> take_arguments() { return std::move(arguments_); }
+    const std::vector<std::string>& unknown_keys() const { return unknown_keys_; }
+
+  private:
+    base::Status add_section(const std::string& section, bool is_peer, const json::value& keys) {
+        if (keys.is_null()) return {};
+        if (!keys.is_object())
+            return base::invalid_argument(section + ": expected keys with values");
+        for (const auto& [name, value] : keys.get_object()) {
+            const std::string key(name), path = fmt::format("{}.{}", section, key);
+            // To ignore it would let in more clients than the file allows.
+            if (!is_peer && key == "allowed-cn" && !flag_text(key, value).value_or("?").empty())
+                return base::invalid_argument(path + " is not supported; use users and roles");
+            TRY_VOID(add(path, tls_flag(is_peer, key), value));
+        }
+        return {};
+    }
+
+    base::Status add(const std::string& key, const std::string& flag, const json::value& value) {
+        const auto text = flag_text(flag, value);
+        if (text && text->empty()) return {};
+        const bool is_command = flag == "help" || flag == "version" || flag == "config-file";
+        if (is_command || upstream::find_flag(upstream::Component::kEtcd, flag) == nullptr)
+            unknown_keys_.push_back(key);
+        else if (text)
+            arguments_.push_back(fmt::format("--{}={}", flag, *text));
+        else
+            return text.error().with_context(key);
+        return {};
+    }
+
+    std::vector<std::string> arguments_;
+    std::vector<std::string> unknown_keys_;
+};
+
+}  // namespace
+
+base::Result<upstream::ProgramArguments> translate_etcd(upstream::Invocation invocation) {
+    TRY(const std::string path, take_config_file(&invocation));
+    auto given = translate_program(invocation);
+    if (path.empty() || (given && (given->wants_help || given->wants_version))) return given;
+    const std::string origin = "--config-file " + path;
+    EtcdFileReader reader;
+    if (const auto read = reader.read(path); !read) return read.error().with_context(origin);
+    invocation.arguments = reader.take_arguments();
+    invocation.getenv = [](const char*) -> const char* { return nullptr; };
+    auto out = translate_program(invocation);
+    if (!out) return out.error().with_context(origin);
+    out->notes.push_back(origin + " replaces all other flags and ETCD_ variables");
+    for (const std::string& key : reader.unknown_keys())
+        out->warnings.push_back(fmt::format("{}: ignoring the unknown key {}", origin, key));
+    return out;
+}
+
+}  // namespace tools
