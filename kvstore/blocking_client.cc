@@ -73,7 +73,8 @@ class BlockingClient::Thread {
 
     template <class Method, class... Arguments>
     auto call(Method method, Arguments... arguments) {
-        return start(client_.get(), method, std::move(arguments)...).get();
+        Client* const client = client_.get();
+        return start(client, method, std::move(arguments)...).get();
     }
 
     // Returns the watch's ID.

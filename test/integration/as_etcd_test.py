@@ -166,7 +166,7 @@ def members_with_automatic_tls_form_and_join_a_cluster() -> None:
     contains(run("openssl", "s_client", "-connect", members[0].peer[8:], stdin="", check=False)[1], "CN = t1")
     contains(members[0].said(), "authenticates no peer")
     stop_all()
-    fails(members[0].command(members, *flags, "--client-cert-auth"), "--auto-tls cannot be combined")
+    fails(members[0].command(members, *flags, "--trusted-ca-file=t1/auto-tls/ca.crt"), "--auto-tls cannot be combined")
     fails(members[0].command(members, *flags, "--peer-cert-allowed-cn=t2"), "--peer-auto-tls verifies no certificate")
 
 

@@ -8,7 +8,7 @@
 #include <set>
 
 #include "kvstore/mvcc/range_reader.h"
-#include "mvcc_fixture.h"
+#include "test/kvstore/mvcc_fixture.h"
 
 namespace kvstore {
 namespace {

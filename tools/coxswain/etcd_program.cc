@@ -57,9 +57,8 @@ base::Status complete_listeners(Config* c) {
     store.client_cert_auth = store.client_cert_auth || !c->tls.ca.empty();
     prefer_certificate("--auto-tls", c->tls, &store.auto_tls);
     prefer_certificate("--peer-auto-tls", store.peer_tls, &store.peer_auto_tls);
-    if (store.auto_tls && store.client_cert_auth)
-        return base::invalid_argument(
-            "--auto-tls cannot be combined with --client-cert-auth or --trusted-ca-file");
+    if (store.auto_tls && store.client_cert_auth && c->tls.ca.empty())
+        LOG_WARN("main", "--auto-tls overrides --client-cert-auth: clients need no certificate");
     for (std::string& listen : store.listen_client) {
         TRY(const MemberUrl url,
             complete_listener("--listen-client-urls", &listen, &store.advertise_client));
@@ -97,13 +96,14 @@ base::Status join_existing_cluster(const std::string& name, StoreConfig* store) 
 
 }  // namespace
 
-base::Status complete_etcd(Config* config) {
+base::Status complete_etcd(ConfigReader& reader) {
+    Config* const config = &reader.config;
     StoreConfig& store = config->store;
     config->is_etcd = true;
     config->is_test_fixture = store.without_fsync;
     TRY_VOID(complete_listeners(config));
-    // With etcd's default directory, which must not be overlooked for an empty one.
-    if (std::error_code ec; store.data_dir == StoreConfig().data_dir &&
+    // It must not start empty beside etcd's default directory.
+    if (std::error_code ec; !reader.given().contains("data-dir") &&
                             !std::filesystem::exists(store.data_dir, ec) &&
                             std::filesystem::exists(config->name + ".etcd", ec))
         store.data_dir = config->name + ".etcd";

@@ -6,6 +6,6 @@
 namespace tools {
 
 // After parsing. InvalidArgument names etcd's flag.
-base::Status complete_etcd(Config* config);
+base::Status complete_etcd(ConfigReader& reader);
 
 }  // namespace tools

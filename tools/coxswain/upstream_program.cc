@@ -164,7 +164,7 @@ base::Result<bool> UpstreamProgram::configure(std::span<const std::string> argum
         LOG_INFO("main", "{}", note);
     for (const std::string& warning : translated.warnings)
         LOG_WARN("main", "{}", warning);
-    if (is_etcd) TRY_VOID(complete_etcd(config));
+    if (is_etcd) TRY_VOID(complete_etcd(flags.reader()));
     if (is_api) TRY_VOID(complete_kube_apiserver(config));
     if (component == Component::kScheduler) TRY_VOID(complete_kube_scheduler(config));
     if (!is_etcd && !is_api && config->kubeconfig.empty() && config->api_endpoint.empty())
