@@ -155,8 +155,10 @@ endif
 dep_nghttp2 = dependency('libnghttp2', include_type: 'system', default_options: others)
 dep_spdlog = dependency('spdlog', static: false, include_type: 'system', default_options: others + ['tests=false', 'compile_library=true', 'external_fmt=enabled'])
 dep_fmt = dependency('fmt', static: false, include_type: 'system', default_options: others)
-assert(dep_fmt.version().version_compare('<11'),
-  'fmt 9 or 10 is required, but @0@ was found; use --force-fallback-for=fmt,spdlog'.format(dep_fmt.version()))
+if with_programs and dep_fmt.version().version_compare('>=11')
+  # fmt::join has moved there, which no build with an earlier fmt would notice in a new file.
+  add_project_arguments('-include', 'fmt/ranges.h', language: 'cpp')
+endif
 if is_static
   # Debian has no archives of these two. Their headers contain the implementations.
   dep_fmt = dep_fmt.partial_dependency(compile_args: true, includes: true)
@@ -213,9 +215,12 @@ if not python.found()
   python = find_program('python3', native: true)
 endif
 
-joined = get_option('joined') and not meson.is_subproject()
+# Meson warns that version 2 will reject the units, because they are in the build directory.
+joined = get_option('joined') and not meson.is_subproject() and meson.version().version_compare('<2')
 # Each unit parses its headers and optimizes their inline functions again, so a few large units cost least.
 join = [python, files('tools/join_sources.py'), meson.project_build_root(), '14000']
+# An older Meson names an object after an absolute path, so ccache would miss in another checkout. 1.12 misplaces a relative one.
+join += meson.version().version_compare('<1.8') ? 'relative' : 'absolute'
 if joined
   # The programs can then share the libraries' precompiled headers (tools/run_compiler).
   add_project_arguments(get_option('b_staticpic') ? '-fPIC' : [], language: 'cpp')

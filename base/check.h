@@ -3,7 +3,7 @@
 // on, in every build: a broken one logs where and what, and aborts. Never for bytes that come from
 // users, peers or the disk.
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 namespace base {
 [[noreturn]] void check_failed(const char* file, int line, const char* condition,

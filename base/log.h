@@ -1,9 +1,9 @@
 #pragma once
 // The log: LOG_INFO("raft", "became leader at term {}", term). The first argument is the component.
-// Lines go to stderr with time, level and component. Any thread. The header carries only fmt's
-// core; spdlog stays in log.cc. Formatting is skipped when the level is off.
+// Lines go to stderr with time, level and component. Any thread. The header carries only
+// fmt; spdlog stays in log.cc. Formatting is skipped when the level is off.
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include <string_view>
 
@@ -26,7 +26,12 @@ void log_write(LogLevel level, std::string_view component, fmt::string_view form
 template <class... Args>
 void log(LogLevel level, std::string_view component, fmt::format_string<Args...> format,
          Args&&... args) {
-    if (log_enabled(level)) log_write(level, component, format, fmt::make_format_args(args...));
+    if (!log_enabled(level)) return;
+#if FMT_VERSION >= 100000
+    log_write(level, component, format.get(), fmt::make_format_args(args...));
+#else
+    log_write(level, component, format, fmt::make_format_args(args...));
+#endif
 }
 
 }  // namespace base

@@ -3,7 +3,7 @@
 // Ordered, hashable, formattable; + and - take plain integers, the difference of two is a plain
 // integer.
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include <compare>
 #include <cstdint>

@@ -5,7 +5,7 @@
 //   h2load -n 400000 -c 10 -m 100 -d message.bin -H 'content-type: application/grpc'
 //       -H 'te: trailers' http://127.0.0.1:7777/bench.Echo/Unary
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include <cstdlib>
 #include <cstring>

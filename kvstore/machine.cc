@@ -266,7 +266,7 @@ ApplyResult Machine::apply(const ApplyContext& context, std::string_view payload
     int operation = 0;
     const auto act = [&]() -> base::Result<Response> {
         google::protobuf::Arena arena;
-        Command& command = *google::protobuf::Arena::CreateMessage<Command>(&arena);
+        Command& command = *Command::default_instance().New(&arena);
         if (!command.ParseFromArray(payload.data(), static_cast<int>(payload.size())))
             return base::invalid_argument("cannot decode the command in a Raft log entry");
         operation = command.op_case();

@@ -33,7 +33,7 @@ base::Histogram& apply_histogram(std::size_t operation, bool success) {
     if (auto* there = place.load(std::memory_order_acquire)) return *there;
     // "delete_range" is DeleteRange to etcd.
     const auto* field = Command::descriptor()->FindFieldByNumber(static_cast<int>(operation));
-    std::string name = field == nullptr ? "other" : field->camelcase_name();
+    std::string name(field == nullptr ? "other" : field->camelcase_name());
     name[0] = static_cast<char>(std::toupper(static_cast<unsigned char>(name[0])));
     auto& made = base::metrics().histogram(
         "etcd_server_apply_duration_seconds", "Latency of applying a Raft log entry, in seconds.",

@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include <boost/beast/http/basic_parser.hpp>
+#include <boost/version.hpp>
 
 #include "base/check.h"
 
@@ -49,6 +50,11 @@ class Parser final : public http::basic_parser<kRequest> {
         fields.add(sv(name), sv(value));
         if (fields.size() > max_fields) ec = http::error::header_limit;
     }
+#if BOOST_VERSION >= 109000
+    void on_trailer_field_impl(http::field field, View name, View value, error_code& ec) override {
+        on_field_impl(field, name, value, ec);
+    }
+#endif
     void on_header_impl(error_code& ec) override { ec = {}; }
     void on_body_init_impl(const boost::optional<std::uint64_t>&, error_code& ec) override {
         ec = {};

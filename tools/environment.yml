@@ -17,7 +17,7 @@ dependencies:
   - libsodium=1.0.22
   - libxcrypt=4.4.38
   - lld=16.0.1
-  - meson=1.7  # 1.12 misplaces the sources of -Djoined=true, which are in the build directory
+  - meson=1.7
   - ninja=1.13.2
   - openssl=3.5.9
   - pkg-config=0.29.2

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Joins a library's source files into a few units, so that their headers and templates are compiled a few times only. Meson runs it (-Djoined=true).
 
-    join_sources.py BUILD-DIR LINES FILE…      prints the units, one a line; a unit is full at LINES lines
+    join_sources.py BUILD-DIR LINES relative|absolute FILE…      prints the units, one a line; a unit is full at LINES lines
 
 Files have private helpers of the same names. In Meson's own unity builds these clash, or one file calls another's overload. Here a file follows another
 only if it uses no name that the other keeps to itself; where it is safe, a macro gives such a name a number. Declarations are found by their format: they
@@ -108,7 +108,7 @@ def units_of(files, most_lines):
     return units
 
 
-def main(build, most_lines, *paths):
+def main(build, most_lines, style, *paths):
     files = [(Generated if path.endswith(".proto") else read)(pathlib.Path(path).resolve()) for path in paths]
     for unit in units_of(files, int(most_lines)):
         text = "\n".join(lines_of(unit)) + "\n"
@@ -118,8 +118,7 @@ def main(build, most_lines, *paths):
         out.parent.mkdir(exist_ok=True)
         if not out.exists() or out.read_text() != text:
             out.write_text(text)
-        # Meson names an object after an absolute source path, and ccache would then miss in another checkout.
-        print(os.path.relpath(out) if out.is_relative_to(ROOT) else out)
+        print(os.path.relpath(out) if style == "relative" and out.is_relative_to(ROOT) else out)
 
 
 if __name__ == "__main__":

@@ -24,7 +24,8 @@ using google::protobuf::UnknownField;
 // Of a protobuf message: the varint in field 1, and the bytes in field 3.
 std::pair<std::uint64_t, std::string> first_and_third(std::string_view message) {
     google::protobuf::UnknownFieldSet fields;
-    fields.ParseFromArray(message.data(), static_cast<int>(message.size()));
+    // Of a malformed message, it uses the fields that could be read.
+    (void)fields.ParseFromArray(message.data(), static_cast<int>(message.size()));
     std::pair<std::uint64_t, std::string> out;
     for (int i = 0; i < fields.field_count(); ++i) {
         const UnknownField& field = fields.field(i);

@@ -1,6 +1,7 @@
 #include "kvstore/backup/snapshot_origin.h"
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include <sstream>
 

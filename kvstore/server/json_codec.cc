@@ -122,11 +122,8 @@ base::Result<std::string> to_message(const gp::Descriptor& type, std::string_vie
                 fmt::format("the request is not a valid {}: a field name is empty", type.name()));
         gp::util::JsonParseOptions options;
         options.ignore_unknown_fields = true;  // as etcd's does: of a newer client
-        const auto status = gp::util::JsonStringToMessage(
-            gp::StringPiece(
-                text.data(),
-                static_cast<gp::stringpiece_internal::StringPiece::size_type>(text.size())),
-            message.get(), options);
+        const auto status =
+            gp::util::JsonStringToMessage({text.data(), text.size()}, message.get(), options);
         if (!status.ok())
             return base::invalid_argument(
                 fmt::format("the request is not a valid {}: {}", type.name(), status.ToString()));

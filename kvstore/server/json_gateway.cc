@@ -1,5 +1,7 @@
 #include "kvstore/server/json_gateway.h"
 
+#include <fmt/format.h>
+
 #include <google/protobuf/descriptor.h>
 
 #include <charconv>
@@ -25,7 +27,7 @@ class JsonExchange final : public net::Exchange {
           method_(method),
           aside_(aside),
           max_body_(max_body),
-          target_("/" + method.service()->full_name() + "/" + method.name()) {}
+          target_(fmt::format("/{}/{}", method.service()->full_name(), method.name())) {}
 
     const net::Request& request() override { return inner_->request(); }
     std::string_view method() const override { return "POST"; }

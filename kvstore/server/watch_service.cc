@@ -338,7 +338,7 @@ class WatchSession final : public WatchSink, public std::enable_shared_from_this
     void send(const pb::WatchResponse& response) {
         const std::size_t begin = buffer_.size();
         buffer_.append(net::kGrpcPrefix, '\0');
-        response.AppendToString(&buffer_);
+        (void)response.AppendToString(&buffer_);  // it fails only above 2 GiB
         net::grpc_write_prefix(&buffer_[begin], buffer_.size() - begin - net::kGrpcPrefix);
         flush_later();
     }

@@ -2,7 +2,7 @@
 
 #include "kvstore/mvcc/tables_env.h"
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 #include <gtest/gtest.h>
 #include <leveldb/db.h>
 #include <leveldb/write_batch.h>

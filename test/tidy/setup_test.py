@@ -78,4 +78,18 @@ def the_setup_waits_for_the_lock():
     equal(setup.wait(60), 0)
 
 
-main([a_conflict_stops_the_installation, dockers_containerd_is_used, the_setup_waits_for_the_lock])
+def another_distribution_is_told_to_use_conda():
+    setup = start("LLVM=; need iptables")
+    output = setup.communicate(timeout=60)[0]
+    equal((setup.returncode, "Inst " in output), (1, False), output)
+    contains(output, "TOOLCHAIN=conda tools/dev up")
+
+
+main(
+    [
+        another_distribution_is_told_to_use_conda,
+        a_conflict_stops_the_installation,
+        dockers_containerd_is_used,
+        the_setup_waits_for_the_lock,
+    ]
+)

@@ -70,7 +70,7 @@ install_packages() (
     done
     [ ${#missing[@]} -eq 0 ] && exit
     if [ -z "$LLVM" ] || ! $sudo true; then
-        fail "installing packages requires root on Debian 12 or 13. Otherwise, run: TOOLCHAIN=conda tools/dev build"
+        fail "installing packages requires root on Debian 12 or 13. Otherwise, run: TOOLCHAIN=conda tools/dev up (or build)"
     fi
     say "installing ${missing[*]}"
     # Debian starts a package's service on installation; a policy of 101 keeps etcd and haproxy off.
