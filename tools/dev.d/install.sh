@@ -70,7 +70,7 @@ install_packages() (
     done
     [ ${#missing[@]} -eq 0 ] && exit
     if [ -z "$LLVM" ] || ! $sudo true; then
-        fail "installing packages requires root on Debian 12 or 13. Otherwise, run: TOOLCHAIN=conda tools/dev build"
+        fail "installing packages requires root on Debian 12 or 13. Otherwise, run: TOOLCHAIN=conda tools/dev up (or build)"
     fi
     say "installing ${missing[*]}"
     # Debian starts a package's service on installation; a policy of 101 keeps etcd and haproxy off.
@@ -121,7 +121,7 @@ need_compiler() {
 need_clients() { need etcd-client etcd-server nghttp2-client openssl curl make @network @kubectl; }
 
 need_tests() {
-    need tmux python3-pytest libgrpc++-dev protobuf-compiler-grpc @compiler @clients @formatters @stages @npm @containers @yaml
+    need cmake tmux python3-pytest libgrpc++-dev protobuf-compiler-grpc @compiler @clients @formatters @stages @npm @containers @yaml
     (from_conda coredns coredns coredns=1.8.4) || say "skipping the test that needs CoreDNS"
     from_npm etcd3 etcd3@1.1.2
     from_npm oidc oidc-provider@8.8.1

@@ -13,7 +13,7 @@ run_suite() {
     # shellcheck disable=SC2086
     need $needs
     case $command/$name in
-        */facts | */metrics-server | */micro | */packages) ;;
+        */facts | */libraries | */metrics-server | */micro | */packages) ;;
         bench/*) need @clients; release bin bench/{api_load,flood,floors,grpc_echo} ;;
         *) need @clients; release ;;
     esac
@@ -23,6 +23,7 @@ run_suite() {
 
 run_micro() { release bench/micro/micro; build/bench/micro/micro "$@"; }
 run_emulation() { KUBERNETES_VERSION=${KUBERNETES_VERSION:-1.34} python3 test/conformance/emulation.py "$@"; }
+run_patroni() { python3 test/integration/replace_etcd_test.py --patroni; }
 run_load() { test/integration/in_own_network python3 test/conformance/load.py "$@"; }
 
 run_tutorial() {
