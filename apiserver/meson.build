@@ -32,7 +32,8 @@ sources = files(
   'flow/seats.cc', 'flow/shedding.cc', 'flow/ticket.cc', 'flow/usage.cc', 'http/list_response.cc',
   'http/list_sender.cc', 'http/shared_pieces.cc', 'operations/scan.cc',
   'registry/decoded_size.cc', 'registry/policy_update.cc', 'registry/registry.cc', 'registry/remove.cc', 'registry/versions.cc',
-  'registry/draft.cc', 'registry/write.cc')
+  'registry/draft.cc', 'registry/write.cc', 'registry/cel_runner.cc', 'registry/in_namespace.cc', 'registry/key_queues.cc',
+  'registry/shared_update.cc')
 sources += encryption_sources
 sources += files(
   'admission/always_pull_images.cc', 'admission/config.cc', 'admission/event_rate_limit.cc', 'admission/node_ports.cc', 'audit/webhook_backend.cc',

@@ -48,7 +48,7 @@ Worker::Worker(ApiServer& server, base::Loop& loop, std::shared_ptr<kvstore::Cli
       store_(std::move(store)),
       caches_(loop, *store_, leader() != nullptr ? &leader()->caches_ : nullptr),
       flow_(std::make_unique<flow::FlowControl>(loop, caches_, *server.limits_)),
-      registry_(*store_, caches_),
+      registry_(*store_, caches_, leader() != nullptr ? &leader()->registry_ : nullptr),
       authorization_file_(std::make_unique<ReloadedFile>(
           loop, "--authorization-config", ReloadMetrics{"authorization"}, leader() == nullptr)),
       definitions_(loop, registry_),

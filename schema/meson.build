@@ -9,6 +9,7 @@ sources = files(
   'cel/functions.cc', 'cel/functions_address.cc', 'cel/functions_authorizer.cc', 'cel/functions_conversion.cc', 'cel/functions_format.cc',
   'cel/functions_lists.cc', 'cel/functions_operators.cc', 'cel/functions_optional.cc', 'cel/functions_quantity.cc', 'cel/functions_regex.cc',
   'cel/functions_semver.cc', 'cel/functions_strings.cc', 'cel/functions_time.cc', 'cel/functions_url.cc', 'cel/issue.cc', 'cel/json_value.cc', 'cel/lexer.cc',
+  'cel/deadline.cc', 'cel/lazy_variables.cc', 'cel/pattern.cc',
   'cel/parser.cc', 'cel/program.cc', 'cel/regex.cc', 'cel/text_format.cc', 'cel/type.cc', 'cel/unify.cc', 'cel/value.cc', 'conversion/autoscaling.cc',
   'conversion/conversion.cc', 'conversion/events.cc', 'openapi/foreign.cc', 'openapi/openapi.cc', 'openapi/schema.cc', 'openapi/v2.cc', 'structural/columns.cc',
   'structural/default_values.cc', 'structural/defaults.cc', 'structural/definition.cc', 'structural/definition_conversion.cc',

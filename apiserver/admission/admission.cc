@@ -329,13 +329,8 @@ base::Task<void> Admission::run_validating(const api::ResourceInfo& resource,
                                            const WriteContext& context) {
     if (is_configured() && !is_control_plane_write(write, context)) {
         CO_TRY_VOID(co_await ask_others(write, context));
-        // Webhooks take time, in which the namespace may have been deleted and emptied.
+        // Webhooks take time, in which other workers may have changed what the plugins read.
         if (registry_.caches().lags()) CO_TRY_VOID(co_await registry_.caches().catch_up());
-        AccessChecks checks(registry_.authorizer());
-        const Admitting admitting{registry_, resource, write, context, checks};
-        for (const Plugin* plugin : plugins_for(admitting.subject()))
-            if (plugin->admit_later == check_namespace && plugin->looks_at(write))
-                CO_TRY_VOID(co_await check_namespace(admitting));
     }
     // Quotas are charged for what nobody refuses any more.
     co_return co_await ask_plugins(resource, write, context, true);

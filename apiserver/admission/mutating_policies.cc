@@ -7,6 +7,7 @@
 #include "apiserver/admission/changed.h"
 #include "apiserver/admission/review.h"
 #include "apiserver/admission/seen_as.h"
+#include "apiserver/registry/cel_runner.h"
 #include "kinds/kind_rules.h"
 #include "schema/apply/message_types.h"
 
@@ -34,22 +35,26 @@ base::Task<bool> MutatingPolicies::mutate_by(const MutatingPolicy& policy, const
     AccessChecks checks(registry_.authorizer());
     const WriteAccess access = access_of(checks, write, context);
     const json::value before = object_json(seen, shown);
-    const api::apply::Type& type = is_request(write)
-                                       ? api::apply::type_of(write.object->GetDescriptor())
-                                       : kinds::rules_of(shown).type(shown);
-    const auto complete = [&](const json::value& mutated) -> base::Result<json::value> {
-        AdmittedWrite scratch = seen;
-        scratch.object = api::clone(*seen.object);
-        TRY_VOID(take_object(mutated, shown, scratch));
-        return object_json(scratch, shown);
-    };
+    const bool is_stored = !is_request(write);
     json::value object = before;
     for (const auto& params : *all) {
-        const auto evaluate = [&] {
-            return policy.changed({object, request.at("oldObject"), request, params, ns, access},
-                                  type, complete);
+        base::Result<json::value> changed = json::value();
+        const auto evaluate = [&](const api::ResourceInfo* resource) {
+            const api::apply::Type& type = is_stored
+                                               ? kinds::rules_of(*resource).type(*resource)
+                                               : api::apply::type_of(write.object->GetDescriptor());
+            const auto complete = [&](const json::value& mutated) -> base::Result<json::value> {
+                AdmittedWrite scratch = seen;
+                scratch.object = api::clone(*seen.object);
+                TRY_VOID(take_object(mutated, *resource, scratch));
+                return object_json(scratch, *resource);
+            };
+            changed = policy.changed({object, request.at("oldObject"), request, params, ns, access},
+                                     type, complete);
         };
-        CO_TRY(object, co_await checks.run(evaluate));
+        CO_TRY_VOID(co_await registry_.cel().run(context.user, &shown, &checks, evaluate));
+        CO_TRY(object, std::move(changed));
+        if (base::turn_is_over()) co_await base::yield();
     }
     if (object == before) co_return false;
     CO_TRY_VOID(take_object(object, shown, seen));

@@ -3,12 +3,14 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <boost/json/value_from.hpp>
 
 #include "api/status.h"
 #include "apiserver/admission/admission.h"
 #include "apiserver/admission/review.h"
 #include "apiserver/admission/seen_as.h"
 #include "apiserver/audit/trail.h"
+#include "apiserver/registry/cel_runner.h"
 
 namespace apiserver {
 
@@ -66,14 +68,16 @@ base::Task<Judgement> Policies::ask(const ValidatingPolicy& policy, const Bindin
     const json::value ns = namespace_of(registry_.caches(), write);
     AccessChecks checks(registry_.authorizer());
     const WriteAccess access = access_of(checks, write, context);
-    const auto evaluate = [&] {
-        Judgement out;
+    Judgement out;
+    const auto evaluate = [&](const api::ResourceInfo*) {
+        out = {};
         for (const auto& params : *all)
             policy.judge(
                 {request.at("object"), request.at("oldObject"), request, params, ns, access}, &out);
-        return out;
     };
-    co_return co_await checks.run(evaluate);
+    CO_TRY_VOID(co_await registry_.cel().run(context.user, nullptr, &checks, evaluate));
+    if (base::turn_is_over()) co_await base::yield();
+    co_return out;
 }
 
 base::Task<void> Policies::judge(AdmittedWrite write, const WriteContext& context) {

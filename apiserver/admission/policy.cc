@@ -90,8 +90,7 @@ Policy::Policy(const PolicyObject& from, std::vector<cel::Variable> variables)
     for (const auto& condition : spec.matchconditions())
         conditions_.push_back({condition.name(), compile(condition.expression())});
     for (const auto& variable : spec.variables())
-        variables_.push_back(
-            {variable.name(), variable.expression(), compile(variable.expression())});
+        variables_.add(variable.name(), compile(variable.expression()));
 }
 
 Policy::Compiled Policy::compile(const std::string& expression) const {
@@ -102,28 +101,23 @@ std::string Policy::broken(const std::string& expression, const std::string& why
     return fmt::format("expression '{}' resulted in error: {}", expression, why);
 }
 
-// Each may use those before it. One that breaks is an error to whoever uses it.
-void Policy::set_own_variables(const Values& values, cel::Value* own, cel::CostBudget* cost) const {
-    std::vector<std::pair<cel::Value, cel::Value>> known;
-    for (const auto& variable : variables_) {
-        if (!cost->exceeded()) *own = cel::Value::map(known);
-        known.emplace_back(variable.name, cost->run(variable.program, values));
-    }
-    *own = cel::Value::map(std::move(known));
+Policy::Evaluation::Evaluation(const Policy& policy, const PolicyInput& input, std::int64_t budget)
+    : cost(budget) {
+    for (const auto* document : {&input.object, &input.old_object, &input.request})
+        values.push_back(cel::Value::from_json(*document, any()));
+    values.insert(values.end(), {input.access.authorizer, input.access.request_resource});
+    for (const auto* document : {&input.params, &input.namespace_object})
+        values.push_back(cel::Value::from_json(*document, any()));
+    values.emplace_back(cel::Value::MapPtr(
+        std::make_shared<const cel::LazyVariables>(policy.variables_, &values, &cost)));
+    // Types have no values.
+    values.resize(policy.known_.size());
 }
 
-Policy::Values Policy::values_of(const PolicyInput& input, cel::CostBudget* cost) const {
-    Values out;
-    for (const auto* document : {&input.object, &input.old_object, &input.request})
-        out.push_back(cel::Value::from_json(*document, any()));
-    out.insert(out.end(), {input.access.authorizer, input.access.request_resource});
-    for (const auto* document : {&input.params, &input.namespace_object})
-        out.push_back(cel::Value::from_json(*document, any()));
-    const std::size_t own = out.size();
-    // Types have no values.
-    out.resize(known_.size());
-    set_own_variables(out, &out[own], cost);
-    return out;
+base::Result<bool> Policy::is_asked(const PolicyInput& input) const {
+    if (conditions_.empty()) return true;
+    Evaluation evaluation(*this, input, cel::CostBudget::kMatchConditions);
+    return are_met(conditions_, evaluation.values, &evaluation.cost);
 }
 
 ValidatingPolicy::ValidatingPolicy(
@@ -154,28 +148,28 @@ std::string ValidatingPolicy::message_of(const Validation& validation, const Val
 
 void ValidatingPolicy::judge(const PolicyInput& input, Judgement* out) const {
     constexpr std::size_t kLongestAnnotation = 10 << 10;
-    cel::CostBudget cost(cel::CostBudget::kPolicy);
-    const Values values = values_of(input, &cost);
     const auto fail = [&](Objection why) {
         if (!ignores_failure()) out->objections.push_back(std::move(why));
     };
-    const auto met = is_asked(values);
+    const auto met = is_asked(input);
     if (!met) fail({met.error().message});
     if (!met || !*met) return;
+    Evaluation evaluation(*this, input, cel::CostBudget::kPolicy);
     for (std::size_t i = 0; i < validations_.size(); ++i) {
         const Validation& validation = validations_[i];
-        const auto value = cost.run(validation.program, values);
-        if (cost.exceeded()) return fail({cel::CostBudget::kExceeded});
+        const auto value = evaluation.run(validation.program);
+        if (evaluation.cost.exceeded()) return fail({cel::CostBudget::kExceeded});
         if (value.is_error())
             fail(
                 {.message = broken(validation.expression, value.error_message()), .expression = i});
         else if (!value.is_true())
-            out->objections.push_back(
-                {message_of(validation, values, &cost), validation.reason, i});
+            out->objections.push_back({message_of(validation, evaluation.values, &evaluation.cost),
+                                       validation.reason, i});
     }
-    cel::CostBudget annotation_cost(cel::CostBudget::kPolicy);
+    if (annotations_.empty()) return;
+    Evaluation of_annotations(*this, input, cel::CostBudget::kPolicy);
     for (const auto& annotation : annotations_) {
-        const auto value = annotation_cost.run(annotation.program, values);
+        const auto value = of_annotations.run(annotation.program);
         if (value.is_error())
             fail({.message = broken(annotation.expression, value.error_message()),
                   .denies_anyway = true});
@@ -201,9 +195,8 @@ MutatingPolicy::MutatingPolicy(const api::admissionregistration::MutatingAdmissi
 base::Result<json::value> MutatingPolicy::carry_out(const Mutation& mutation,
                                                     const PolicyInput& input,
                                                     const api::apply::Type& type) const {
-    cel::CostBudget cost(cel::CostBudget::kPolicy);
-    const Values values = values_of(input, &cost);
-    const auto value = cost.run(mutation.program, values);
+    Evaluation evaluation(*this, input, cel::CostBudget::kPolicy);
+    const auto value = evaluation.run(mutation.program);
     if (value.is_error())
         return base::internal_error(broken(mutation.expression, value.error_message()));
     api::Budget budget;
@@ -223,8 +216,7 @@ base::Result<json::value> MutatingPolicy::changed(const PolicyInput& input,
                                                   const api::apply::Type& type,
                                                   const Complete& complete) const {
     json::value object = input.object;
-    cel::CostBudget cost(cel::CostBudget::kPolicy);
-    const auto asked = is_asked(values_of(input, &cost));
+    const auto asked = is_asked(input);
     if (!asked && !ignores_failure()) return asked.error();
     if (!asked || !*asked) return object;
     for (const auto& mutation : mutations_) {

@@ -11,6 +11,7 @@
 #include "apiserver/admission/write.h"
 #include "schema/apply/type.h"
 #include "schema/cel/cost_budget.h"
+#include "schema/cel/lazy_variables.h"
 
 namespace apiserver {
 
@@ -61,23 +62,30 @@ class Policy {
     Policy(const PolicyObject& from, std::vector<api::cel::Variable> variables);
 
     Compiled compile(const std::string& expression) const;
-    // What expressions are run with. The policy's variables draw on `cost`.
-    Values values_of(const PolicyInput& input, api::cel::CostBudget* cost) const;
+    // Expressions that share a cost budget, and the values of the policy's variables.
+    class Evaluation {
+      public:
+        Evaluation(const Policy& policy, const PolicyInput& input, std::int64_t budget);
+        Evaluation(const Evaluation&) = delete;
+        Evaluation& operator=(const Evaluation&) = delete;
+
+        // As CostBudget::run().
+        api::cel::Value run(const Compiled& program) { return cost.run(program, values); }
+
+        api::cel::CostBudget cost;
+        Values values;
+    };
     // Whether the match conditions are met.
-    base::Result<bool> is_asked(const Values& values) const { return are_met(conditions_, values); }
+    base::Result<bool> is_asked(const PolicyInput& input) const;
     static std::string broken(const std::string& expression, const std::string& why);
 
   private:
-    // `own`: their place among the values.
-    void set_own_variables(const Values& values, api::cel::Value* own,
-                           api::cel::CostBudget* cost) const;
-
     std::string name_;
     WriteFilter filter_;
     std::optional<api::admissionregistration::ParamKind> param_kind_;
     std::vector<api::cel::Variable> known_;
     std::vector<MatchCondition> conditions_;
-    std::vector<Named> variables_;
+    api::cel::LazyVariables::Definitions variables_;
     bool ignores_failure_ = false;
 };
 

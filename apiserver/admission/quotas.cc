@@ -175,11 +175,11 @@ base::Status check_limited(const Admitting& write, const files::LimitedResource&
 // Adds to status.used, if there is room.
 Registry::Transform charged(const api::ResourceInfo& resource, const std::string& name,
                             QuotaAmounts amounts) {
-    return [&resource, name, amounts = std::move(amounts)](
+    return [qualified = resource.qualified(), name, amounts = std::move(amounts)](
                const api::Message& current) -> base::Result<std::unique_ptr<api::Message>> {
         const auto& quota = api::as<core::ResourceQuota>(current);
         if (const auto why = refusal(quota, amounts); !why.empty())
-            return api::forbidden(resource.qualified(), name, why);
+            return api::forbidden(qualified, name, why);
         auto out = api::clone(current);
         auto* next = static_cast<core::ResourceQuota*>(out.get());
         for (const auto& [key, amount] : amounts) {
@@ -212,12 +212,20 @@ Registry::Transform refunded(QuotaAmounts amounts) {
 
 base::Task<void> update_usage(Admitting write, Quota quota, Registry::Transform change,
                               bool dry_run, std::string absent_key = {}) {
-    WriteContext own = WriteContext::own();
-    own.absent_key = std::move(absent_key);
-    own.dry_run = dry_run;
-    const auto done = co_await write.registry.update(
-        api::resource_of<core::ResourceQuota>(), write.write.namespace_name,
-        quota->metadata().name(), "status", std::move(change), std::move(own));
+    const auto& quotas = api::resource_of<core::ResourceQuota>();
+    const std::string& ns = write.write.namespace_name;
+    const std::string& name = quota->metadata().name();
+    base::Status done;
+    if (dry_run) {
+        WriteContext own = WriteContext::own();
+        own.dry_run = true;
+        const auto tried = co_await write.registry.update(quotas, ns, name, "status",
+                                                          std::move(change), std::move(own));
+        if (!tried) done = tried.error();
+    } else {
+        done = co_await write.registry.update_status_shared(quotas, ns, name, std::move(change),
+                                                            std::move(absent_key));
+    }
     // Nothing counts for a quota that is gone.
     if (!done && !api::is_not_found(done.error())) co_return done.error();
     co_return base::Status();

@@ -18,6 +18,7 @@
 #include "apiserver/admission/webhook_failure.h"
 #include "apiserver/audit/trail.h"
 #include "apiserver/flow/phase.h"
+#include "apiserver/registry/cel_runner.h"
 #include "apiserver/tracing/tracer.h"
 #include "base/clock.h"
 #include "base/log.h"
@@ -165,29 +166,34 @@ bool Webhooks::may_see(const AdmittedWrite& write) {
            std::ranges::any_of(current<ValidatingWebhookConfiguration>(&validating_), matches);
 }
 
-base::Result<const api::ResourceInfo*> Webhooks::wanted_as(const Webhook& webhook,
-                                                           const AdmittedWrite& write,
-                                                           const WriteContext& context,
-                                                           AccessChecks& checks) const {
-    TRY(const auto* shown, webhook.filter.selects(write, registry_.caches()));
-    if (shown == nullptr || webhook.conditions.empty()) return shown;
+base::Task<const api::ResourceInfo*> Webhooks::wanted_as(const Webhook& webhook,
+                                                         const AdmittedWrite& write,
+                                                         const WriteContext& context) const {
+    CO_TRY(const auto* shown, webhook.filter.selects(write, registry_.caches()));
+    if (shown == nullptr || webhook.conditions.empty()) co_return shown;
+    AccessChecks checks(registry_.authorizer());
     const json::value request = review_request(write, *shown, context);
     const auto any = api::cel::make_type(api::cel::Type::Kind::kDyn);
     const WriteAccess access = access_of(checks, write, context);
-    const api::cel::Value values[] = {api::cel::Value::from_json(request.at("object"), any),
-                                      api::cel::Value::from_json(request.at("oldObject"), any),
-                                      api::cel::Value::from_json(request, any), access.authorizer,
-                                      access.request_resource};
-    TRY(const bool met, are_met(webhook.conditions, values));
-    return met ? shown : nullptr;
+    base::Result<bool> met = false;
+    const auto match = [&](const api::ResourceInfo*) {
+        const api::cel::Value values[] = {api::cel::Value::from_json(request.at("object"), any),
+                                          api::cel::Value::from_json(request.at("oldObject"), any),
+                                          api::cel::Value::from_json(request, any),
+                                          access.authorizer, access.request_resource};
+        api::cel::CostBudget cost(api::cel::CostBudget::kMatchConditions);
+        met = are_met(webhook.conditions, values, &cost);
+    };
+    CO_TRY_VOID(co_await registry_.cel().run(context.user, nullptr, &checks, match));
+    if (base::turn_is_over()) co_await base::yield();
+    if (!met) co_return met.error();
+    co_return *met ? shown : nullptr;
 }
 
 base::Task<std::optional<Verdict>> Webhooks::ask(std::shared_ptr<const Webhook> webhook,
                                                  AdmittedWrite write, const Round* round,
                                                  const WriteContext& context) {
-    AccessChecks checks(registry_.authorizer());
-    const auto match = [&] { return wanted_as(*webhook, write, context, checks); };
-    const auto shown = co_await checks.run(match);
+    const auto shown = co_await wanted_as(*webhook, write, context);
     if (shown && *shown == nullptr) co_return std::optional<Verdict>();
     if (shown && context.dry_run && webhook->has_side_effects)
         co_return api::bad_request(

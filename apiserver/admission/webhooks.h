@@ -15,8 +15,6 @@
 
 namespace apiserver {
 
-class AccessChecks;
-
 class Webhooks {
   public:
     explicit Webhooks(Registry& registry)
@@ -51,10 +49,9 @@ class Webhooks {
     const std::vector<std::shared_ptr<const Webhook>>& current(List* list);
 
     // Null: it is none of this webhook's affairs. An error for conditions that break.
-    base::Result<const api::ResourceInfo*> wanted_as(const Webhook& webhook,
-                                                     const AdmittedWrite& write,
-                                                     const WriteContext& context,
-                                                     AccessChecks& checks) const;
+    base::Task<const api::ResourceInfo*> wanted_as(const Webhook& webhook,
+                                                   const AdmittedWrite& write,
+                                                   const WriteContext& context) const;
     // What it answered; nullopt where nobody minds that it did not, or it was not asked. `round`:
     // null for a validating one.
     base::Task<std::optional<Verdict>> ask(std::shared_ptr<const Webhook> webhook,

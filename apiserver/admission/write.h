@@ -9,7 +9,7 @@
 #include "api/object.h"
 #include "api/proto/admissionregistration_v1.pb.h"
 #include "api/selector.h"
-#include "schema/cel/program.h"
+#include "schema/cel/cost_budget.h"
 
 namespace api {
 struct DeleteOptions;
@@ -76,6 +76,6 @@ struct MatchCondition {
 };
 // Whether all are true. One that is false counts more than one that breaks, which is an error.
 base::Result<bool> are_met(const std::vector<MatchCondition>& conditions,
-                           std::span<const api::cel::Value> values);
+                           std::span<const api::cel::Value> values, api::cel::CostBudget* cost);
 
 }  // namespace apiserver

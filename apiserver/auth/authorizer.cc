@@ -83,7 +83,13 @@ base::Task<void> Authorizer::check(User user, AccessRequest request) const {
 
 AccessDecision AccessChecks::authorize(const User& user, const AccessRequest& request) {
     constexpr std::size_t kMaxWebhookChecks = 256;
-    if (auto decision = authorizer_.decide(user, request)) return std::move(*decision);
+    std::optional<AccessDecision> decision;
+    const auto decide = [&] { decision = authorizer_.decide(user, request); };
+    if (loop_ != nullptr)
+        loop_->run_and_wait(decide);
+    else
+        decide();
+    if (decision) return std::move(*decision);
     if (is_pending()) return {};
     std::pair key(user, request);
     if (const auto known = decisions_.find(key); known != decisions_.end()) return known->second;

@@ -61,6 +61,9 @@ class AccessChecks {
     AccessDecision authorize(const User& user, const AccessRequest& request);
     bool is_pending() const { return pending_ != nullptr; }
     base::Awaitable<void> resolve();
+    // While `loop` is not null, authorize() is called on another thread, and waits for the
+    // authorizer's decision on that loop.
+    void set_loop(base::Loop* loop) { loop_ = loop; }
 
     // Calls `code` until none of its checks is pending, and returns its last result.
     template <class Code>
@@ -76,6 +79,7 @@ class AccessChecks {
     using Decisions = std::map<std::pair<User, AccessRequest>, AccessDecision>;
 
     const Authorizer& authorizer_;
+    base::Loop* loop_ = nullptr;
     Decisions decisions_;
     Decisions::value_type* pending_ = nullptr;
 };

@@ -6,6 +6,7 @@
 #include <set>
 
 #include "api/names.h"
+#include "schema/cel/deadline.h"
 #include "schema/cel/regex.h"
 
 namespace apiserver {
@@ -59,6 +60,8 @@ class ClaimMap final : public api::cel::Map {
 
 Value run_on_claims(const api::cel::Program& program, const Value& input) {
     constexpr std::int64_t kCostLimit = 1'000'000;
+    api::cel::Deadline deadline(api::cel::Deadline::kShortLimit);
+    const api::cel::Deadline::Scope scope(deadline);
     return program.run({&input, 1}, kCostLimit).value;
 }
 

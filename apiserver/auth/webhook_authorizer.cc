@@ -106,7 +106,12 @@ base::Awaitable<AccessDecision> WebhookAuthorizer::authorize(const User& user,
                                                              const AccessRequest& request) {
     const json::object spec = access_review_spec(user, request);
     const auto input = api::cel::Value::from_json(spec, request_variable().type);
-    const auto matches = are_met(options_.conditions, {&input, 1});
+    const auto matches = [&] {
+        api::cel::Deadline deadline(api::cel::Deadline::kShortLimit);
+        const api::cel::Deadline::Scope scope(deadline);
+        api::cel::CostBudget cost(api::cel::CostBudget::kMatchConditions);
+        return are_met(options_.conditions, {&input, 1}, &cost);
+    }();
     if (!matches) co_return on_failure(matches.error());
     if (!*matches) co_return AccessDecision();
     const std::string key = base::sha256(scope_ + json::serialize(spec));

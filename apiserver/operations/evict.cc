@@ -172,10 +172,13 @@ base::Task<void> try_eviction(Registry& registry, api::Ptr<core::Pod> pod, Remov
             co_return budget_is_stale(budget->metadata().name());
         co_return done;
     }
-    if (budget != nullptr)
-        CO_TRY_VOID(co_await registry.update(api::resource_of<PodDisruptionBudget>(),
-                                             m.namespace_(), budget->metadata().name(), "status",
-                                             take_from_budget(m.name()), context));
+    const auto& budgets = api::resource_of<PodDisruptionBudget>();
+    if (budget != nullptr && context.dry_run)
+        CO_TRY_VOID(co_await registry.update(budgets, m.namespace_(), budget->metadata().name(),
+                                             "status", take_from_budget(m.name()), context));
+    if (budget != nullptr && !context.dry_run)
+        CO_TRY_VOID(co_await registry.update_status_shared(
+            budgets, m.namespace_(), budget->metadata().name(), take_from_budget(m.name())));
     co_return co_await mark_and_delete(registry, pod, std::move(options), context);
 }
 

@@ -30,7 +30,7 @@ base::Task<pb::TxnResponse> commit_in_term(kvstore::Client& store, CacheSet& cac
     const auto& leases = api::resource_of<Lease>();
     const std::string key = leases.storage_key(term.namespace_name, term.name);
     // The lease itself is written by its own rules.
-    if (txn.compare(0).key() == key) co_return co_await store.txn(std::move(txn));
+    if (txn.failure(0).request_range().key() == key) co_return co_await store.txn(std::move(txn));
     // It is renewed all the time: what counts is that it is the one that was looked at.
     CachedPtr lease = caches.of(leases).find(key);
     kvstore::require_revision(key, 0, &txn);  // each attempt sets the revision

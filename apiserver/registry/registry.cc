@@ -8,6 +8,7 @@
 #include "apiserver/cache/stored_object.h"
 #include "apiserver/custom/converter.h"
 #include "apiserver/flow/phase.h"
+#include "apiserver/registry/cel_runner.h"
 #include "apiserver/registry/in_schema.h"
 #include "apiserver/registry/in_term.h"
 #include "base/clock.h"
@@ -47,9 +48,11 @@ WriteContext WriteContext::own() {
     return out;
 }
 
-Registry::Registry(kvstore::Client& store, CacheSet& caches)
+Registry::Registry(kvstore::Client& store, CacheSet& caches, const Registry* sequencer)
     : store_(store),
       caches_(caches),
+      queues_(sequencer != nullptr ? sequencer->queues_ : std::make_shared<KeyQueues>()),
+      cel_(sequencer != nullptr ? sequencer->cel_ : std::make_shared<CelRunner>()),
       authorizer_(std::make_unique<Authorizer>(caches)),
       converter_(std::make_unique<Converter>(caches)),
       admission_(std::make_unique<Admission>(*this)) {}
@@ -123,14 +126,15 @@ base::Task<std::optional<std::int64_t>> Registry::commit(const api::ResourceInfo
 }
 
 base::Task<std::optional<std::int64_t>> Registry::write(
-    const api::ResourceInfo& resource, std::string key, std::string value, std::int64_t at_revision,
-    const SchemaPin* schema, std::optional<api::LeaseTerm> term, CachedPtr* found) {
+    const api::ResourceInfo& resource, std::string key, std::string value, pb::TxnRequest txn,
+    std::int64_t at_revision, const SchemaPin* schema, std::optional<api::LeaseTerm> term,
+    CachedPtr* found) {
     for (std::int64_t crd_revision = schema->revision(); crd_revision != 0;) {
         const auto& crds = api::resource_of<api::apiextensions::CustomResourceDefinition>();
-        pb::TxnRequest txn;
-        kvstore::require_revision(schema->key(), crd_revision, &txn);
+        pb::TxnRequest attempt = txn;
+        kvstore::require_revision(schema->key(), crd_revision, &attempt);
         CO_TRY(const auto written,
-               co_await put(resource, key, value, std::move(txn), at_revision, term, found));
+               co_await put(resource, key, value, std::move(attempt), at_revision, term, found));
         if (written || (*found ? (*found)->revision() : 0) != at_revision) co_return written;
         CO_TRY(const CachedPtr crd, co_await read_store(crds, schema->key()));
         if (!schema->matches(crd)) {
@@ -138,9 +142,11 @@ base::Task<std::optional<std::int64_t>> Registry::write(
             CO_TRY_VOID(co_await schema->check(&caches_));
             co_return schema->conflict();
         }
+        // One of the caller's conditions has failed.
+        if (crd->revision() == crd_revision) co_return written;
         crd_revision = crd->revision();
     }
-    co_return co_await put(resource, std::move(key), std::move(value), pb::TxnRequest(),
+    co_return co_await put(resource, std::move(key), std::move(value), std::move(txn),
                            at_revision, std::move(term), found);
 }
 

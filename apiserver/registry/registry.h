@@ -16,6 +16,7 @@
 #include "apiserver/auth/user.h"
 #include "apiserver/cache/object_cache.h"
 #include "apiserver/defaults.h"
+#include "apiserver/registry/key_queues.h"
 #include "client/client.h"
 #include "kvstore/client.h"
 
@@ -27,6 +28,7 @@ namespace apiserver {
 
 class Admission;
 class Authorizer;
+class CelRunner;
 class Converter;
 class SchemaPin;
 namespace audit {
@@ -65,8 +67,8 @@ struct WriteContext {
     bool is_patch = false;
     // Of a create: the result of kinds::owned_empty_lists().
     std::string empty_lists;
-    // Of an update of a built-in kind: it fails with AlreadyExists if this storage key exists.
-    std::string absent_key;
+    // Of an update of a built-in kind: it fails with AlreadyExists if any of these keys exists.
+    std::vector<std::string> absent_keys;
 
     // Of what the API server writes by itself.
     static WriteContext own();
@@ -84,7 +86,8 @@ struct Removed {
 
 class Registry {
   public:
-    Registry(kvstore::Client& store, CacheSet& caches);
+    // The registries of a process share the queues and the threads of the `sequencer`'s.
+    Registry(kvstore::Client& store, CacheSet& caches, const Registry* sequencer = nullptr);
     ~Registry();
 
     CacheSet& caches() { return caches_; }
@@ -95,6 +98,7 @@ class Registry {
     // How long Events are kept after their last write. 0: for ever.
     void set_event_ttl(base::Millis ttl) { event_ttl_ = ttl; }
     Converter& converter() { return *converter_; }
+    CelRunner& cel() { return *cel_; }
 
     // The object as of now (not older than any write acknowledged before the call). NotFound.
     base::Task<CachedPtr> get(const api::ResourceInfo& resource, std::string namespace_name,
@@ -121,6 +125,14 @@ class Registry {
     base::Task<api::ObjectPtr> update(const api::ResourceInfo& resource, std::string namespace_name,
                                       std::string name, std::string subresource,
                                       Transform transform, WriteContext context);
+    // The server's own update of a status that many requests change at once, such as a quota's.
+    // Concurrent calls for one object, on any worker, share a transaction. So `transform` may run
+    // on another thread, and gets what the earlier ones made. Its error fails only this call.
+    // AlreadyExists if the storage key `absent_key`, which may be empty, exists. `resource` is a
+    // built-in one in its stored version.
+    base::Task<void> update_status_shared(const api::ResourceInfo& resource,
+                                          std::string namespace_name, std::string name,
+                                          Transform transform, std::string absent_key = {});
 
     base::Task<Removed> remove(const api::ResourceInfo& resource, std::string namespace_name,
                                std::string name, RemoveOptions options, WriteContext context);
@@ -138,11 +150,12 @@ class Registry {
                                              std::string namespace_name,
                                              std::unique_ptr<api::Message> object,
                                              WriteContext context);
+    // `turn`, unless it is null, is the caller's for the object's key.
     base::Task<api::ObjectPtr> update_stored(const api::ResourceInfo* resource,
                                              const api::ResourceInfo* asked,
                                              std::string namespace_name, std::string name,
                                              std::string subresource, Transform transform,
-                                             WriteContext context);
+                                             WriteContext context, KeyQueues::Turn* turn = nullptr);
     base::Task<Removed> remove_stored(const api::ResourceInfo& resource,
                                       const api::ResourceInfo& asked, std::string namespace_name,
                                       std::string name, RemoveOptions options,
@@ -158,9 +171,10 @@ class Registry {
                                                    std::int64_t at_revision,
                                                    std::optional<api::LeaseTerm> term,
                                                    CachedPtr* found);
-    // The same with a put. `schema` is from before the object was defaulted.
+    // As put(), and conditional on `schema`, which is from before the object was defaulted.
     base::Task<std::optional<std::int64_t>> write(const api::ResourceInfo& resource,
                                                   std::string key, std::string value,
+                                                  etcdserverpb::TxnRequest txn,
                                                   std::int64_t at_revision, const SchemaPin* schema,
                                                   std::optional<api::LeaseTerm> term,
                                                   CachedPtr* found);
@@ -178,6 +192,8 @@ class Registry {
 
     kvstore::Client& store_;
     CacheSet& caches_;
+    std::shared_ptr<KeyQueues> queues_;
+    std::shared_ptr<CelRunner> cel_;
     std::unique_ptr<Authorizer> authorizer_;
     std::unique_ptr<Converter> converter_;
     std::unique_ptr<Admission> admission_;

@@ -115,8 +115,9 @@ base::Task<std::optional<Removed>> Registry::try_remove(Removal* removal) {
     if (!removal->options.dry_run && value != current->bytes()) {
         removal->is_fresh = true;
         CO_TRY(written,
-               co_await write(resource, removal->key, std::move(value), current->revision(),
-                              &removal->schema, context.term, &removal->current));
+               co_await write(resource, removal->key, std::move(value), etcdserverpb::TxnRequest(),
+                              current->revision(), &removal->schema, context.term,
+                              &removal->current));
     }
     if (!written) co_return std::optional<Removed>();
     m->set_resourceversion(std::to_string(*written));

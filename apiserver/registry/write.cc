@@ -15,12 +15,15 @@
 #include "apiserver/custom/converter.h"
 #include "apiserver/encryption/encrypting_store.h"
 #include "apiserver/flow/phase.h"
+#include "apiserver/flow/tenant.h"
 #include "apiserver/registry/attempts.h"
+#include "apiserver/registry/cel_runner.h"
 #include "apiserver/registry/decoded_size.h"
 #include "apiserver/registry/deletion.h"
 #include "apiserver/registry/draft.h"
 #include "apiserver/registry/field_managers.h"
 #include "apiserver/registry/identity.h"
+#include "apiserver/registry/in_namespace.h"
 #include "apiserver/registry/in_schema.h"
 #include "base/account.h"
 #include "base/random.h"
@@ -116,11 +119,12 @@ void generate_name(api::meta::ObjectMeta* m) {
 class Registry::Write {
   public:
     Write(Registry* registry, const api::ResourceInfo* resource, const api::ResourceInfo* asked,
-          WriteContext context)
+          WriteContext context, KeyQueues::Turn* turn = nullptr)
         : registry_(*registry),
           resource_(*resource),
           asked_(*asked),
-          context_(std::move(context)) {}
+          context_(std::move(context)),
+          turn_(turn != nullptr ? *turn : own_turn_) {}
 
     base::Task<api::ObjectPtr> create(std::string namespace_name,
                                       std::unique_ptr<api::Message> object);
@@ -145,7 +149,12 @@ class Registry::Write {
     base::Status fit_limits();
     base::Task<void> encode();
     bool is_unchanged();
-    // `txn` has further conditions and writes, for built-in kinds only.
+    // Waits for the other writers of the key. True if one of them has changed the object, which is
+    // then in `current_`.
+    base::Task<bool> await_turn();
+    // Moves `current_` to what an earlier turn has stored. False unless that is newer.
+    bool take_latest();
+    // `txn` has further conditions and writes.
     Attempt put(etcdserverpb::TxnRequest txn = {});
     base::Task<api::ObjectPtr> result_at(std::int64_t revision);
     base::Task<void> read_current();
@@ -159,6 +168,11 @@ class Registry::Write {
     const api::ResourceInfo& asked_;
     WriteContext context_;
     const SchemaPin schema_{resource_};
+    NamespacePin namespace_;
+    KeyQueues::Turn own_turn_;
+    KeyQueues::Turn& turn_;
+    bool should_queue_ = false;  // an update takes its turn before it writes
+    bool is_first_attempt_ = true;
     std::string key_;
     CachedPtr current_;      // what is stored at key_, as far as is known
     bool is_fresh_ = false;  // current_ came from the datastore
@@ -208,14 +222,22 @@ base::Status Registry::Write::fit_limits() {
 }
 
 base::Task<void> Registry::Write::validate(DeferredClaims* deferred) {
+    if (base::turn_is_over()) co_await base::yield();
     const api::Message& object = *draft_.object();
     const api::Message* const old = draft_.old().get();
     const std::string& subresource = request_.subresource;
     CO_TRY(reserved_, co_await registry_.admission().reserve(request_, context_, deferred));
-    auto errors = old == nullptr
-                      ? kinds::validate_create(resource_, object, asked_)
-                      : kinds::validate_update(resource_, object, *old, subresource, asked_);
+    kinds::FieldErrors errors;
+    const auto check = [&](const api::ResourceInfo* resource) {
+        // A custom resource is stored in the version that is asked for.
+        const api::ResourceInfo& asked = resource == &resource_ ? asked_ : *resource;
+        errors = old == nullptr
+                     ? kinds::validate_create(*resource, object, asked)
+                     : kinds::validate_update(*resource, object, *old, subresource, asked);
+    };
+    CO_TRY_VOID(co_await registry_.cel().run(context_.user, &resource_, nullptr, check));
     if (!errors.empty()) co_return api::invalid(asked_, request_.name, errors);
+    if (base::turn_is_over()) co_await base::yield();
     CO_TRY_VOID(fit_limits());
     warn(kinds::rules_of(resource_).warnings(object, old), context_);
     CO_TRY_VOID(co_await registry_.admission().confirm(resource_, request_, context_));
@@ -231,17 +253,25 @@ base::Task<void> Registry::Write::validate(DeferredClaims* deferred) {
 Registry::Write::Attempt Registry::Write::put(etcdserverpb::TxnRequest txn) {
     CO_TRY_VOID(flow::admit_growth(current_ ? current_->size() : 0, draft_.value().size()));
     const std::int64_t revision = current_ ? current_->revision() : 0;
-    if (!context_.absent_key.empty()) kvstore::require_revision(context_.absent_key, 0, &txn);
-    auto writing = txn.compare().empty()
-                       ? registry_.write(resource_, key_, draft_.value(), revision, &schema_,
-                                         context_.term, &current_)
-                       : registry_.put(resource_, key_, draft_.value(), std::move(txn), revision,
-                                       context_.term, &current_);
-    auto written = co_await std::move(writing);
+    for (const std::string& key : context_.absent_keys)
+        kvstore::require_revision(key, 0, &txn);
+    base::Result<std::optional<std::int64_t>> written = std::optional<std::int64_t>();
+    for (int attempt = 1;; ++attempt) {
+        etcdserverpb::TxnRequest conditional = txn;
+        namespace_.require(&conditional);
+        written = co_await registry_.write(resource_, key_, draft_.value(), std::move(conditional),
+                                           revision, &schema_, context_.term, &current_);
+        if (!written || *written || current_) break;
+        CO_TRY(const bool has_changed,
+               co_await namespace_.follow(&registry_, resource_.qualified(), request_.name));
+        if (!has_changed) break;
+        if (attempt == kMaxAttempts) co_return api::conflict(asked_.qualified(), request_.name);
+    }
     is_fresh_ = true;
-    if (!context_.absent_key.empty() && written && !*written && current_ &&
+    if (turn_ && written && *written) turn_.pass_on(**written, draft_.value());
+    if (!context_.absent_keys.empty() && written && !*written && current_ &&
         current_->revision() == revision)
-        co_return api::already_exists("key", context_.absent_key);
+        co_return api::already_exists("key", context_.absent_keys.front());
     // The object may fit without its managedFields, but server-side apply needs them.
     if (!written && api::http_status(written.error()) == 413 && !context_.applied &&
         !std::exchange(drops_managed_fields_, true))
@@ -284,11 +314,15 @@ base::Task<api::ObjectPtr> Registry::Write::create(std::string namespace_name,
     clear_server_meta(m);
     name_owners_once(m, context_);
     request_.object = draft_.object();
+    if (base::turn_is_over()) co_await base::yield();
     kinds::set_defaults(resource_, request_.object.get());
     own_created(asked_, context_, request_.object.get());
+    if (base::turn_is_over()) co_await base::yield();
     request_.name = m->name();
     request_.namespace_name = m->namespace_();
+    namespace_.pin(registry_.caches(), request_.namespace_name);
     CO_TRY_VOID(co_await registry_.admission().admit(resource_, request_, context_));
+    namespace_.pin(registry_.caches(), request_.namespace_name);
 
     // What follows is derived from what admission has left, and no webhook can undo it.
     m = draft_.meta();
@@ -363,15 +397,41 @@ base::Task<api::ObjectPtr> Registry::Write::update(std::string namespace_name, s
     key_ = resource_.storage_key(namespace_name, name);
     request_.operation = "UPDATE";
     request_.subresource = std::move(subresource);
-    if (!registry_.admission().asks_others(request_))
-        current_ = registry_.caches().of(resource_).find(key_);
+    const bool has_webhooks = registry_.admission().asks_others(request_);
+    if (!has_webhooks) current_ = registry_.caches().of(resource_).find(key_);
     if (!current_) CO_TRY_VOID(co_await read_current());
+    if (turn_) take_latest();
+    // A webhook may be slow, or write this object itself. So the first attempt holds up nobody.
+    should_queue_ = !has_webhooks;
     for (int attempt = 0; attempt < kMaxAttempts; ++attempt) {
         if (!current_) co_return api::not_found(asked_.qualified(), name);
         CO_TRY(const auto revision, co_await run(try_update(&transform)));
-        if (revision) co_return co_await result_at(*revision);
+        is_first_attempt_ = false;
+        should_queue_ = true;
+        if (!revision) continue;
+        own_turn_ = KeyQueues::Turn();
+        co_return co_await result_at(*revision);
     }
     co_return api::conflict(asked_.qualified(), name);
+}
+
+bool Registry::Write::take_latest() {
+    const auto latest = turn_.latest();
+    if (latest == nullptr || current_ == nullptr || latest->revision <= current_->revision())
+        return false;
+    CachedPtr stored = Cached::make(registry_.caches().of(resource_).resource(), key_,
+                                    latest->revision, latest->value, current_.get());
+    if (stored == nullptr) return false;
+    current_ = std::move(stored);
+    is_fresh_ = false;
+    return true;
+}
+
+base::Task<bool> Registry::Write::await_turn() {
+    const flow::PhaseScope phase(flow::Phase::kStore);
+    turn_ = co_await registry_.queues_->enter(key_, flow::tenant_of(context_.user.name));
+    CO_TRY_VOID(flow::check_deadline());
+    co_return take_latest();
 }
 
 base::Task<void> Registry::Write::draft_update(const Transform* transform) {
@@ -388,6 +448,9 @@ base::Task<void> Registry::Write::draft_update(const Transform* transform) {
         std::ranges::count(kinds::kept_by_status(resource_), "deletionTimestamp") > 0)
         m->clear_deletiontimestamp();
     CO_TRY_VOID(check_successor(asked_, *m, api::meta_of(old)));
+    // An update of one version would wait only to get a Conflict.
+    if (is_first_attempt_ && api::version_of(*object) != 0 && !context_.applied)
+        should_queue_ = false;
     m->set_resourceversion(api::meta_of(old).resourceversion());
     if (!context_.is_patch) name_owners_once(m, context_);
     ManagedFields sent = std::move(*m->mutable_managedfields());
@@ -396,6 +459,7 @@ base::Task<void> Registry::Write::draft_update(const Transform* transform) {
     api::keep_equal_raw_json(old, object);
     own_changed(asked_, context_, subresource, old, std::move(sent), object);
     if (subresource == "scale") drop_scale_times(object);
+    if (base::turn_is_over()) co_await base::yield();
     request_.name = api::meta_of(old).name();
     request_.namespace_name = api::meta_of(old).namespace_();
     request_.object = draft_.object();
@@ -460,6 +524,10 @@ Registry::Write::Attempt Registry::Write::try_update(const Transform* transform)
         is_same = !is_stale;
     }
     if (is_same) co_return std::optional(revision);
+    if (should_queue_ && !turn_) {
+        CO_TRY(const bool is_outdated, co_await await_turn());
+        if (is_outdated) co_return retry;
+    }
 
     for (const auto& kept : reserved_by(*draft_.object()))
         freed.erase(kept);
@@ -488,8 +556,8 @@ base::Task<api::ObjectPtr> Registry::update_stored(const api::ResourceInfo* reso
                                                    const api::ResourceInfo* asked,
                                                    std::string namespace_name, std::string name,
                                                    std::string subresource, Transform transform,
-                                                   WriteContext context) {
-    Write write(this, resource, asked, std::move(context));
+                                                   WriteContext context, KeyQueues::Turn* turn) {
+    Write write(this, resource, asked, std::move(context), turn);
     co_return co_await write.update(std::move(namespace_name), std::move(name),
                                     std::move(subresource), std::move(transform));
 }

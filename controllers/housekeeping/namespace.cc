@@ -76,9 +76,6 @@ bool is_unsupported(const base::Error& error) {
     return api::is_not_found(error) || api::http_status(error) == kMethodNotAllowed;
 }
 
-// For creations that were admitted just before the deletion, or by a member whose cache lags.
-constexpr base::Millis kLateWriteGrace{1000};
-
 class Namespaces final : public api::Controller {
   public:
     Namespaces(base::Loop& loop, std::shared_ptr<api::Client> client, api::Informers& informers)
@@ -91,7 +88,7 @@ class Namespaces final : public api::Controller {
             // Our own status updates must not start another pass.
             if (before == nullptr || !api::is_deleting(*before) ||
                 !api::same(api::as<Namespace>(*before).spec(), api::as<Namespace>(*now).spec()))
-                queue().add_after(api::key_of(*now), kLateWriteGrace);
+                queue().add(api::key_of(*now));
         });
         follow(definitions_, &custom_);
     }
@@ -135,6 +132,8 @@ class Namespaces final : public api::Controller {
         co_await aggregated_.discover();
         if (auto complete = aggregated_.check_complete(); !complete)
             left.discovery_failure = complete.error().message;
+        if (auto complete = co_await check_crds_known(); !complete)
+            left.discovery_failure = complete.error().message;
         if (auto complete = check_followed(definitions_); !complete)
             left.discovery_failure = complete.error().message;
         auto resources = aggregated_.resources();
@@ -149,6 +148,29 @@ class Namespaces final : public api::Controller {
                 left.failures.insert(resource->qualified() + ": " + done.error().message);
         }
         co_return left;
+    }
+
+    // The informer may lag, and a CRD that it lacks can have objects in the namespace. CRDs are
+    // large, so this lists only the unknown ones, as far as a URL has room.
+    base::Task<void> check_crds_known() {
+        constexpr std::size_t kMaxSelectorBytes = 32 << 10;
+        api::ListOptions unknown;
+        std::string& selector = unknown.field_selector;
+        for (const auto* resource : custom_.preferred())
+            if (selector.size() < kMaxSelectorBytes)
+                selector += fmt::format("{}metadata.name!={}", selector.empty() ? "" : ",",
+                                        resource->qualified());
+        CO_TRY(const auto found,
+               co_await client_->list(definitions_.resource(), std::string(), std::move(unknown)));
+        for (const auto& item : found.items) {
+            const auto& crd = api::as<api::apiextensions::CustomResourceDefinition>(*item);
+            const auto known = definitions_.get(crd.metadata().name());
+            if (api::has_condition(crd, "Established") &&
+                (known == nullptr || api::version_of(*known) < api::version_of(crd)))
+                co_return base::unavailable("the controller has not yet seen the CRD " +
+                                            crd.metadata().name());
+        }
+        co_return base::Status();
     }
 
     base::Task<api::List> list_in(std::string name, const api::ResourceInfo* resource,

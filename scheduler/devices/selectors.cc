@@ -4,6 +4,8 @@
 #include <limits>
 #include <map>
 
+#include "schema/cel/deadline.h"
+
 namespace scheduler {
 namespace {
 
@@ -21,6 +23,11 @@ constexpr std::int64_t kMaxCost = 1'000'000;
 constexpr std::int64_t kDeviceCost = 100;
 constexpr std::int64_t kCompileCost = 10;
 
+// A result is then the attempt's alone, and is not kept.
+bool is_out_of_time() {
+    return cel::Deadline::current() != nullptr && cel::Deadline::current()->has_passed();
+}
+
 // `text` by one of the functions that make such a value from it.
 Value convert(const cel::Program& function, const std::string& text) {
     const Value argument(text);
@@ -28,6 +35,8 @@ Value convert(const cel::Program& function, const std::string& text) {
 }
 
 cel::Program compile(std::string_view text) {
+    cel::Deadline none(cel::Deadline::kNone);
+    const cel::Deadline::Scope scope(none);
     return cel::Program::compile(text, {{"text", cel::make_type(cel::Type::Kind::kString)}})
         .value();
 }
@@ -99,10 +108,7 @@ base::Result<bool> run(const cel::Program& program, const std::string& driver,
                     {"capacity", by_domain(device.capacity(), driver)},
                     {"allowMultipleAllocations", device.allowmultipleallocations()}});
     const auto outcome = program.run({&self, 1}, kMaxCost);
-    *budget -= kDeviceCost + std::max(std::min(outcome.cost, kMaxCost), outcome.work);
-    if (outcome.cancelled)
-        return base::invalid_argument(
-            "CEL runtime error: operation cancelled: actual cost limit exceeded");
+    *budget -= kDeviceCost + std::min(outcome.cost, kMaxCost);
     if (outcome.value.is_error())
         return base::invalid_argument("CEL runtime error: " + outcome.value.error_message());
     return outcome.value.is_true();
@@ -118,7 +124,7 @@ DeviceSelectors::CompiledPtr DeviceSelectors::find(const std::string& expression
         expression, {{"device", cel::make_type(cel::Type::Kind::kDyn)}, cel::bind_macro()});
     if (!program) program = base::invalid_argument("CEL compile error: " + program.error().message);
     auto out = std::make_shared<const Compiled>(Compiled{std::move(program), ++last_id_});
-    compiled_.put(expression, out, kProgramBytesPerByte * expression.size());
+    if (!is_out_of_time()) compiled_.put(expression, out, kProgramBytesPerByte * expression.size());
     return out;
 }
 
@@ -136,6 +142,7 @@ base::Result<bool> DeviceSelectors::matches(const std::string& expression,
         answer_bytes_ = 0;
     }
     auto answer = run(*compiled->program, driver, device, budget);
+    if (is_out_of_time()) return answer;
     answer_bytes_ += kAnswerBytes + (answer ? 0 : answer.error().message.size());
     answers_.emplace(key, answer);
     return answer;

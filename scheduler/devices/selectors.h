@@ -17,8 +17,8 @@ namespace devices = ::k8s::io::api::resource::v1;
 
 class DeviceSelectors {
   public:
-    // Returns an error if the expression is invalid, fails on the device or exceeds the cost limit.
-    // Subtracts the work done, in CEL cost units, from `*budget`.
+    // Returns an error if the expression is invalid, fails on the device or exceeds the cost limit
+    // or the current cel::Deadline. Subtracts its cost, in CEL cost units, from `*budget`.
     base::Result<bool> matches(const std::string& expression, const std::string& driver,
                                const devices::Device& device, std::int64_t* budget) const;
     // Devices are told apart by their addresses: all of them may be others now.

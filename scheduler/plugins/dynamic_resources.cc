@@ -14,6 +14,7 @@
 #include "scheduler/devices/extended_resources.h"
 #include "scheduler/devices/pod_claims.h"
 #include "scheduler/plugins/plugins.h"
+#include "schema/cel/deadline.h"
 
 namespace scheduler {
 namespace {
@@ -59,6 +60,7 @@ class Filter final : public NodeFilter {
         if (wanted.empty()) return {};
         const std::int64_t allowed = std::min(budget_, node_budget_);
         std::int64_t left = allowed;
+        const api::cel::Deadline::Scope scope(deadline_);
         const auto results = Allocator(wanted, cluster_.devices()).allocate(node.node(), &left);
         budget_ -= allowed - left;
         if (results) return {};
@@ -74,6 +76,8 @@ class Filter final : public NodeFilter {
         const auto& [wanted, extended] = needs_on(node);
         if (wanted.empty()) return;
         // check() accepted this node, so the same search succeeds and ends.
+        api::cel::Deadline none(api::cel::Deadline::kNone);
+        const api::cel::Deadline::Scope scope(none);
         auto unlimited = std::numeric_limits<std::int64_t>::max();
         auto results =
             Allocator(wanted, cluster_.devices()).allocate(node.node(), &unlimited).value();
@@ -113,6 +117,7 @@ class Filter final : public NodeFilter {
     // By the extended resources that devices must provide.
     mutable std::map<std::vector<std::string>, Needs> needs_;
     mutable std::int64_t budget_ = kBudget;
+    mutable api::cel::Deadline deadline_;  // of the selectors, on all nodes
 };
 
 // Whether nobody else uses what it has.

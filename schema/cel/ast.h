@@ -6,7 +6,7 @@
 #include <string>
 #include <vector>
 
-#include "schema/cel/regex.h"
+#include "schema/cel/pattern.h"
 #include "schema/cel/value.h"
 
 namespace api::cel {
@@ -42,7 +42,7 @@ struct Expr {
     TypePtr type;
     bool is_folded = false;                  // it is constant, and `literal` has its value
     std::vector<const Overload*> overloads;  // kCall: those that the types leave
-    std::optional<Regex> regex;              // of matches() or find() with a literal pattern
+    std::optional<Pattern> regex;            // of matches() or find() with a small literal
     std::vector<std::size_t> slots;          // kIdent, kLoop: where the variables are when it runs
 };
 

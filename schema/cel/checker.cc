@@ -62,7 +62,8 @@ void fold(Expr& e) {
     if (!converts && e.kind != ExprKind::kList && e.kind != ExprKind::kMap) return;
     for (const auto& arg : e.args)
         if (arg->kind != ExprKind::kLiteral && !arg->is_folded) return;
-    e.literal = Evaluator({}, kMaxCost).run(e);
+    Deadline none(Deadline::kNone);
+    e.literal = Evaluator({}, kMaxCost, Deadline::current_or(none)).run(e);
     e.is_folded = !e.literal.is_error();
 }
 
@@ -325,12 +326,14 @@ class Checker {
     void check_literals(Expr& e) {
         const auto* text = e.args.empty() ? nullptr : e.args.back()->literal.as<Value::Text>();
         if (text == nullptr || e.args.back()->kind != ExprKind::kLiteral) return;
+        bool is_pattern = false;
         if (e.name == "matches" || e.name == "find" || e.name == "findAll") {
-            auto regex = Regex::compile(text->view);
+            auto regex = Pattern::compile(text->view);
             if (!regex && e.name != "matches") fail(e.args.back()->position, regex.error().message);
-            if (regex && e.name != "findAll") e.regex = std::move(*regex);
+            is_pattern = regex.has_value();
+            if (regex && regex->is_small() && e.name != "findAll") e.regex = std::move(*regex);
         }
-        const bool bad = (e.name == "matches" && !e.regex) ||
+        const bool bad = (e.name == "matches" && !is_pattern) ||
                          (e.name == "duration" && !parse_duration(text->view)) ||
                          (e.name == "timestamp" && !parse_time(text->view));
         if (bad) fail(e.args.back()->position, fmt::format("invalid {} argument", e.name));

@@ -350,12 +350,14 @@ std::uint64_t estimate_cost(std::string_view text, const std::vector<Variable>& 
     std::vector<std::string> used;
     const ExprPtr expr = parse(text, &issues);
     if (expr != nullptr) check(expr.get(), variables, &used, &issues);
+    if (Deadline* deadline = Deadline::current(); deadline != nullptr && deadline->has_passed())
+        return kUnbounded;
     return issues.empty() ? Estimator(variables.size(), self, self_is_fallback).estimate(*expr).cost
                           : 0;
 }
 
 std::uint64_t actual_cost(const Expr& call, std::span<const Value> args) {
-    // The text within a list counts only as work.
+    // The text within a list costs nothing.
     static const Extent kElement, kList{.element = &kElement};
     Estimates sizes;
     sizes.reserve(args.size());

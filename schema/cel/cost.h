@@ -26,7 +26,8 @@ inline constexpr std::uint64_t kUnbounded = ~std::uint64_t{0};
 std::uint64_t add_costs(std::uint64_t a, std::uint64_t b);
 std::uint64_t multiply_costs(std::uint64_t a, std::uint64_t b);
 
-// Of an expression that compiles. All variables are as large as `self`.
+// Of an expression that compiles; kUnbounded once the current Deadline has passed.
+// All variables are as large as `self`.
 // With `self_is_fallback`, so is a field or an element of a computed value. That is how
 // kube-apiserver estimates CRD rules, so it decides which CRDs are valid.
 std::uint64_t estimate_cost(std::string_view text, const std::vector<Variable>& variables,

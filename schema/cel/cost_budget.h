@@ -19,22 +19,21 @@ class CostBudget {
         "validation failed due to running out of cost budget, no further validation rules will be "
         "run";
 
-    explicit CostBudget(std::int64_t total) : left_(total), work_left_(total * kTotalWorkPerCost) {}
+    explicit CostBudget(std::int64_t total) : left_(total) {}
 
     // The program's value. An error if it did not compile, or once the budget is exceeded.
     Value run(const base::Result<Program>& program, std::span<const Value> values) {
         if (!program) return Value::error(program.error().message);
         if (exceeded()) return Value::error(kExceeded);
         auto outcome = program->run(values, kExpression);
-        left_ -= outcome.cost;
-        work_left_ -= outcome.work;
+        draw(outcome.cost);
         return exceeded() ? Value::error(kExceeded) : std::move(outcome.value);
     }
-    bool exceeded() const { return left_ < 0 || work_left_ < 0; }
+    void draw(std::int64_t cost) { left_ -= cost; }
+    bool exceeded() const { return left_ < 0; }
 
   private:
     std::int64_t left_;
-    std::int64_t work_left_;
 };
 
 }  // namespace api::cel

@@ -15,11 +15,9 @@ using Kind = Expr::Kind;
 
 // What making a list or a map costs, and a round of a loop beside its body: about cel-go's.
 constexpr std::int64_t kListCost = 10, kMapCost = 30, kRoundCost = 3;
-// Literals and logical operators are free, but so many in a row are one unit of work.
+// Literals and logical operators are free, but so many in a row are one step.
 constexpr int kFreeSteps = 8;
-// The work of one expression, for each unit of its cost limit.
-constexpr std::int64_t kWorkPerCost = 8;
-// The bytes in a unit of work.
+// The bytes of text that a function reads in a step.
 constexpr std::int64_t kReadBytes = 10;
 constexpr std::int64_t kEndless = std::numeric_limits<std::int64_t>::max() / 4;
 
@@ -39,10 +37,8 @@ std::int64_t weight(const Value& v, std::int64_t most) {
         for (std::size_t i = 0; i < list->size() && out <= most; ++i)
             out += 1 + weight(list->at(i), most - out - 1);
     if (const Map* map = v.map())
-        for (std::size_t i = 0; i < map->size() && out <= most; ++i) {
-            const auto value = map->find(map->key(i));
-            out += 1 + (value ? weight(*value, most - out - 1) : 0);
-        }
+        for (std::size_t i = 0; i < map->size() && out <= most; ++i)
+            out += 1 + weight(map->value(i), most - out - 1);
     return out > most ? kEndless : out;
 }
 
@@ -58,10 +54,11 @@ std::int64_t equality_cost(const Value& a, const Value& b) {
     return static_cast<std::int64_t>((size + 9) / 10);
 }
 
-// What a function has allocated for its result.
-std::size_t bytes_of(const Value& v) {
-    if (v.as<Value::Text>() != nullptr) return v.text().size();
-    return v.list() != nullptr ? v.list()->size() * sizeof(Value) : 0;
+// What a function has allocated for its result, in the units of kMaxBuilt.
+std::int64_t units_of(const Value& v) {
+    constexpr std::int64_t kUnitBytes = 16;
+    if (v.as<Value::Text>() != nullptr) return std::ssize(v.text()) / kUnitBytes;
+    return v.list() != nullptr ? static_cast<std::int64_t>(v.list()->size()) : 0;
 }
 
 std::int64_t times(std::int64_t a, std::int64_t b) {
@@ -73,36 +70,37 @@ bool is_search(const Expr& call) {
     return call.name == "distinct" || call.name.starts_with("sets.");
 }
 
-// Without that of its Comparer, which is known only afterwards.
-std::int64_t call_work(const Expr& call, const Overload& overload, std::span<const Value> args,
-                       std::int64_t most) {
-    constexpr std::int64_t kCompile = 100;
-    std::int64_t texts = 1, sum = 1, product = 1;
+// Whether its result can be much larger than its arguments. Such a function bounds that itself.
+bool may_multiply(const Overload& overload) {
+    return overload.cost == Cost::kProduct || overload.cost == Cost::kRegex;
+}
+
+// About the elements that a call visits, apart from those that its Comparer and its Pattern report.
+struct Work {
+    std::int64_t linear = 1;   // if it reads each argument once
+    std::int64_t at_most = 1;  // a bound for its cost
+};
+
+Work call_work(const Expr& call, const Overload& overload, std::span<const Value> args) {
+    const auto both = [](std::int64_t work) { return Work{work, work}; };
+    const auto size = [](const Value& v) { return static_cast<std::int64_t>(v.size()); };
     if (overload.cost == Cost::kNumber)
-        return std::clamp<std::int64_t>(*args[0].as<std::int64_t>(), 1, kEndless);
-    if (call.name == "@in" && args[1].list() != nullptr)
-        return 1 + static_cast<std::int64_t>(args[1].size());
+        return both(std::clamp<std::int64_t>(*args[0].as<std::int64_t>(), 1, kEndless));
+    if (call.name == "@in" && args[1].list() != nullptr) return both(1 + size(args[1]));
     // The sum shares their elements.
     if (call.name == "_+_" && args[0].list() != nullptr &&
         args[0].list()->merge() == Type::Merge::kAtomic)
-        return 1 + static_cast<std::int64_t>(args[0].size() + args[1].size());
-    if (is_search(call))
-        return times(1 + static_cast<std::int64_t>(args[0].size()),
-                     1 + static_cast<std::int64_t>(args.back().size())) +
-               weight(args[0], most) + weight(args.back(), most);
-    for (const auto& arg : args)
-        if (arg.as<Value::Text>() != nullptr) texts += weight(arg, most);
-    if (overload.cost == Cost::kConstant) return texts;
-    if (overload.cost == Cost::kFind)
-        return times(texts, std::int64_t(1 + (args[1].text().size() / Comparer::kUnitBytes)));
+        return both(1 + size(args[0]) + size(args[1]));
+    if (is_search(call)) return both(times(1 + size(args[0]), 1 + size(args.back())));
+    Work out;
     for (const auto& arg : args) {
-        const std::int64_t w = weight(arg, most);
-        if (w == kEndless) return w;
-        sum += w;
-        product = times(product, 1 + w);
+        if (overload.cost == Cost::kConstant && arg.as<Value::Text>() == nullptr) continue;
+        const std::int64_t one = weight(arg, kMaxBuilt);
+        if (one == kEndless) return both(one);
+        out.linear += one;
+        out.at_most = may_multiply(overload) ? times(out.at_most, 1 + one) : out.linear;
     }
-    if (overload.cost == Cost::kLinear) return sum;
-    return product + (overload.cost == Cost::kRegex && !call.regex ? kCompile : 0);
+    return out;
 }
 
 // Whether a value is of the kind that a signature asks for.
@@ -156,22 +154,23 @@ const Value* inside(const Value& v) {
 
 }  // namespace
 
-bool Evaluator::spend(std::int64_t cost, std::int64_t work) {
-    if (work == 0 && ++free_steps_ == kFreeSteps) work = 1;
-    if (work > 0) free_steps_ = 0;
+bool Evaluator::spend(std::int64_t cost, std::int64_t steps) {
+    if (steps == 0 && ++free_steps_ == kFreeSteps) steps = 1;
+    if (steps > 0) free_steps_ = 0;
     cost_ = std::min(cost_ + cost, limit_ + 1);
-    work_ = std::min(work_ + work, (kWorkPerCost * limit_) + 1);
-    if (work_ > kWorkPerCost * limit_) cancel_as_overworked();
+    deadline_.spend(steps);
     return !cancelled();
 }
 
-Comparer Evaluator::comparer() const {
-    return Comparer((kWorkPerCost * limit_) - work_);
+bool Evaluator::build(std::int64_t units) {
+    built_ = std::min(built_ + units, kEndless);
+    is_too_large_ = is_too_large_ || built_ > kMaxBuilt;
+    return !cancelled();
 }
 
-void Evaluator::cancel_as_overworked() {
-    if (!cancelled()) is_overworked_ = true;
-    cost_ = limit_ + 1;
+Value Evaluator::cancellation() const {
+    if (cost_ > limit_) return Value::error("operation cancelled: actual cost limit exceeded");
+    return Value::error(is_too_large_ ? kTooMuchBuilt : deadline_.reason());
 }
 
 bool Evaluator::spend_on_call(const Expr& e, const Overload& overload,
@@ -180,20 +179,26 @@ bool Evaluator::spend_on_call(const Expr& e, const Overload& overload,
     if (overload.cost == Cost::kAccess) return spend(350'000);
     if (overload.cost == Cost::kPrefix)
         return spend(static_cast<std::int64_t>((args[1].size() + 9) / 10));
-    const std::int64_t work = call_work(e, overload, args, limit_);
-    if (work == 1) return spend(1);
-    const auto cost = std::min<std::uint64_t>(work, actual_cost(e, args));
-    if (!spend(static_cast<std::int64_t>(cost), work)) return false;
+    const Work work = call_work(e, overload, args);
+    if (work.at_most == 1) return spend(1);
+    const auto cost = std::min<std::uint64_t>(work.at_most, actual_cost(e, args));
+    if (!spend(static_cast<std::int64_t>(cost), std::min(work.linear, kMaxBuilt))) return false;
     const Type::Kind result = overload.result->kind;
-    if (result != Type::Kind::kBool && result != Type::Kind::kInt && !is_search(e))
-        built_ += work;
-    if (built_ > limit_) cancel_as_overworked();
-    return !cancelled();
+    const bool allocates = overload.cost != Cost::kConstant && result != Type::Kind::kBool &&
+                           result != Type::Kind::kInt && !is_search(e);
+    return !allocates || build(work.linear);
+}
+
+Value Evaluator::compute(const Expr& e) {
+    const std::int64_t before = built_;
+    Value out = e.kind == Kind::kCall ? call(e) : loop(e);
+    if (out.as<bool>() != nullptr || out.is_number()) built_ = before;
+    return out;
 }
 
 Value Evaluator::run(const Expr& e) {
     if (!spend(e.kind == Kind::kIdent || e.kind == Kind::kSelect || e.kind == Kind::kLoop ? 1 : 0))
-        return Value::error("operation cancelled: actual cost limit exceeded");
+        return cancellation();
     if (e.is_folded) return e.literal;
     switch (e.kind) {
         case Kind::kLiteral:
@@ -204,13 +209,12 @@ Value Evaluator::run(const Expr& e) {
         case Kind::kHas:
             return select(e);
         case Kind::kCall:
-            return call(e);
+        case Kind::kLoop:
+            return compute(e);
         case Kind::kList:
             return list(e);
         case Kind::kMap:
             return map(e);
-        case Kind::kLoop:
-            return loop(e);
     }
     return no_overload();
 }
@@ -255,10 +259,9 @@ Value Evaluator::call(const Expr& e) {
         if (args.back().is_error()) return args.back();
     }
     if (e.name == "_==_" || e.name == "_!=_") {
-        Comparer equal = comparer();
-        const bool is_equal = equal(args[0], args[1]);
-        if (!spend(equality_cost(args[0], args[1]), 1 + equal.work()))
-            return Value::error("operation cancelled: actual cost limit exceeded");
+        const bool is_equal = equals(args[0], args[1]);
+        if (!spend(equality_cost(args[0], args[1]), 1))
+            return cancellation();
         if (e.name == "_==_" && args[0].opaque() != nullptr && !args[1].is_null() &&
             !is_of(args[1], *args[0].type()))
             return no_overload();
@@ -308,19 +311,13 @@ Value Evaluator::dispatch(const Expr& e, std::span<const Value> args) {
                   (i == 1 && e.name.starts_with("_[") && args[i].is_number());
         if (!all) continue;
         if (!spend_on_call(e, *overload, args))
-            return Value::error("operation cancelled: actual cost limit exceeded");
+            return cancellation();
         if (e.regex && e.name == "find") return std::string(e.regex->find(args[0].text()));
         if (e.regex) return e.regex->matches(args[0].text());
-        Comparer equal = comparer();
+        Comparer equal;
         Value out = overload->run({args, equal});
-        if (equal.work() > 0 && !spend(0, equal.work()))
-            return Value::error("operation cancelled: actual cost limit exceeded");
-        // built_ bounds the results of the other functions.
-        const bool may_multiply =
-            overload->cost == Cost::kProduct || overload->cost == Cost::kRegex;
-        if (!may_multiply || budget_.draw_bytes(bytes_of(out))) return out;
-        cancel_as_overworked();
-        return Value::error("operation cancelled: " + budget_.reason());
+        if (!may_multiply(*overload) || build(units_of(out))) return out;
+        return cancellation();
     }
     return no_overload();
 }
@@ -400,7 +397,7 @@ Value Evaluator::loop_over(const Expr& e, const Value& range) {
     const bool filters = is_filtering(e);
     for (std::size_t i = 0; i < size && !out.decided; ++i) {
         if (!spend(filters ? 0 : kRoundCost))
-            return Value::error("operation cancelled: actual cost limit exceeded");
+            return cancellation();
         if (list != nullptr) {
             const Value element = list->at(i);
             if (two)
@@ -408,10 +405,9 @@ Value Evaluator::loop_over(const Expr& e, const Value& range) {
             else
                 step(e, element, {}, &out);
         } else {
-            const Value key = map->key(i);
-            step(e, key, two ? map->find(key).value_or(Value()) : Value(), &out);
+            step(e, map->key(i), two ? map->value(i) : Value(), &out);
         }
-        if (cancelled()) return Value::error("operation cancelled: actual cost limit exceeded");
+        if (cancelled()) return cancellation();
     }
     return result(e, std::move(out));
 }
@@ -452,7 +448,7 @@ void Evaluator::step(const Expr& e, const Value& first, const Value& second, Gat
             out->entries.emplace_back(first, std::move(v));
         } else if (const Map* entries = v.map()) {  // transformMapEntry
             for (std::size_t i = 0; i < entries->size(); ++i)
-                out->entries.emplace_back(entries->key(i), *entries->find(entries->key(i)));
+                out->entries.emplace_back(entries->key(i), entries->value(i));
         } else {
             out->error = no_overload();
             out->decided = true;

@@ -7,33 +7,35 @@
 #include <span>
 #include <vector>
 
-#include "api/budget.h"
 #include "schema/cel/ast.h"
+#include "schema/cel/deadline.h"
 
 namespace api::cel {
 
 class Evaluator {
   public:
-    Evaluator(std::span<const Value> variables, std::int64_t cost_limit)
+    Evaluator(std::span<const Value> variables, std::int64_t cost_limit, Deadline& deadline)
         : frame_(variables.begin(), variables.end()),
-          limit_(std::min(cost_limit, std::numeric_limits<std::int64_t>::max() / 64)) {}
+          limit_(std::min(cost_limit, std::numeric_limits<std::int64_t>::max() / 64)),
+          deadline_(deadline) {}
 
     Value run(const Expr& e);
     std::int64_t cost() const { return cost_; }
-    // The limit was passed: the answer is an error and means nothing.
-    bool cancelled() const { return cost_ > limit_; }
+    // A limit was exceeded: the result of run() means nothing.
+    bool cancelled() const { return cost_ > limit_ || is_too_large_ || deadline_.has_passed(); }
+    // The error that names that limit.
+    Value cancellation() const;
     // See Program::Outcome.
-    std::int64_t work() const { return work_; }
-    bool is_overworked() const { return is_overworked_; }
+    std::int64_t built() const { return built_; }
 
   private:
-    // False when that is more than is left.
+    // Both return false once it is cancelled. `steps` go to the deadline.
     bool spend(std::int64_t cost) { return spend(cost, cost); }
-    bool spend(std::int64_t cost, std::int64_t work);
+    bool spend(std::int64_t cost, std::int64_t steps);
     bool spend_on_call(const Expr& e, const Overload& overload, std::span<const Value> args);
-    // Limited to the work that is left.
-    Comparer comparer() const;
-    void cancel_as_overworked();
+    bool build(std::int64_t units);
+    // Runs a call or a loop. If its result is a scalar, what it has built is freed.
+    Value compute(const Expr& e);
     Value select(const Expr& e);
     Value field(const Value& target, const Expr& e);
     Value call(const Expr& e);
@@ -58,12 +60,11 @@ class Evaluator {
 
     std::vector<Value> frame_;  // variables by their slots
     std::int64_t limit_;
+    Deadline& deadline_;
     std::int64_t cost_ = 0;
-    std::int64_t work_ = 0;
-    std::int64_t built_ = 0;  // the work of the calls that allocate their results
-    bool is_overworked_ = false;
+    std::int64_t built_ = 0;
+    bool is_too_large_ = false;
     int free_steps_ = 0;  // since the last one that had a cost
-    Budget budget_;  // for the results of functions
 };
 
 }  // namespace api::cel

@@ -12,7 +12,7 @@
 namespace api::cel {
 
 struct Arguments : std::span<const Value> {
-    Comparer& equal;  // the caller pays for its work
+    Comparer& equal;
 };
 
 // How the time that a call takes grows.
@@ -21,7 +21,6 @@ enum class Cost {
     kPrefix,    // with the size of the second argument
     kConstant,  // but for reading texts
     kLinear,    // with the size of the arguments
-    kFind,      // the same, and the second text may be compared at each place of the first
     kProduct,   // with the arguments' sizes, multiplied; the square of a single one
     kRegex,     // the same, and a pattern is compiled
     kNumber,    // with the number that is its argument

@@ -2,32 +2,32 @@
 
 #include "api/budget.h"
 #include "schema/cel/functions.h"
-#include "schema/cel/regex.h"
+#include "schema/cel/pattern.h"
 
 namespace api::cel {
 namespace {
 
 // `use(regex)`, or what is wrong with the pattern.
 template <class Use>
-Value with_regex(const Value& pattern, const char* fault, Use use) {
-    const auto regex = Regex::compile(pattern.text());
+Value with_regex(Arguments args, const char* fault, Use use) {
+    const auto regex = Pattern::compile(args[1].text(), args[0].text().size());
     if (!regex) return Value::error(fault + regex.error().message);
     return use(*regex);
 }
 
 Value matches(Arguments args) {
-    return with_regex(args[1], "",
-                      [&](const Regex& regex) -> Value { return regex.matches(args[0].text()); });
+    return with_regex(args, "",
+                      [&](const Pattern& regex) -> Value { return regex.matches(args[0].text()); });
 }
 
 Value find(Arguments args) {
-    return with_regex(args[1], "Illegal regex: ", [&](const Regex& regex) -> Value {
+    return with_regex(args, "Illegal regex: ", [&](const Pattern& regex) -> Value {
         return std::string(regex.find(args[0].text()));
     });
 }
 
 Value find_all(Arguments args) {
-    return with_regex(args[1], "Illegal regex: ", [&](const Regex& regex) -> Value {
+    return with_regex(args, "Illegal regex: ", [&](const Pattern& regex) -> Value {
         std::vector<Value> out;
         constexpr long kTooMany = Budget::kRequest.elements + 1;
         long limit = args.size() > 2 ? *args[2].as<std::int64_t>() : -1;

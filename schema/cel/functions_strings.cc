@@ -2,6 +2,7 @@
 // counted in characters.
 
 #include <algorithm>
+#include <cstring>
 
 #include "api/budget.h"
 #include "schema/cel/convert.h"
@@ -36,6 +37,23 @@ std::size_t offset_of(std::string_view s, Int n) {
     return n == 0 ? s.size() : std::string_view::npos;
 }
 
+// As s.find(), but in linear time, because a search cannot be interrupted.
+std::size_t search(std::string_view s, std::string_view part, std::size_t from = 0) {
+    constexpr std::size_t kShort = 16;
+    if (part.size() <= kShort || from >= s.size()) return s.find(part, from);
+    const void* found = ::memmem(s.data() + from, s.size() - from, part.data(), part.size());
+    if (found == nullptr) return std::string_view::npos;
+    return static_cast<std::size_t>(static_cast<const char*>(found) - s.data());
+}
+
+// The same for s.rfind().
+std::size_t search_back(std::string_view s, std::string_view part, std::size_t last) {
+    if (last < s.size()) s = s.substr(0, last + part.size());
+    const std::size_t found =
+        search(std::string(s.rbegin(), s.rend()), std::string(part.rbegin(), part.rend()));
+    return found == std::string_view::npos ? found : s.size() - found - part.size();
+}
+
 Value char_at(Arguments args) {
     const std::string_view s = args[0].text();
     const Int i = get_int(args, 1);
@@ -52,7 +70,7 @@ Value index_of(Arguments args) {
     const Int from = args.size() > 2 ? get_int(args, 2) : 0;
     const std::size_t begin = offset_of(s, from);
     if (begin == std::string_view::npos) return from < 0 ? out_of_range(from) : Value(Int{-1});
-    const std::size_t found = s.find(args[1].text(), begin);
+    const std::size_t found = search(s, args[1].text(), begin);
     if (found == std::string_view::npos) return Int{-1};
     return static_cast<Int>(count_characters(s.substr(0, found)));
 }
@@ -66,7 +84,7 @@ Value last_index_of(Arguments args) {
         last = offset_of(s, from);
         if (last >= s.size() && !args[1].text().empty()) return Int{-1};
     }
-    const std::size_t found = s.rfind(args[1].text(), last);
+    const std::size_t found = search_back(s, args[1].text(), last);
     if (found == std::string_view::npos) return Int{-1};
     return static_cast<Int>(count_characters(s.substr(0, found)));
 }
@@ -87,7 +105,7 @@ Value replace(Arguments args) {
     Budget budget;
     std::size_t at = 0;
     while (left != 0 && at <= s.size()) {
-        const std::size_t found = s.find(old, at);
+        const std::size_t found = search(s, old, at);
         if (found == std::string_view::npos) break;
         if (!budget.draw_bytes(with.size())) return too_large(budget);
         out.append(s.substr(at, found - at)).append(with);
@@ -111,7 +129,7 @@ Value split(Arguments args) {
     if (left == 0) return out;
     for (Budget budget; left != 1;) {
         if (!budget.draw(0, 0)) return too_large(budget);
-        std::size_t end = s.find(separator);
+        std::size_t end = search(s, separator);
         if (separator.empty()) end = s.empty() ? std::string_view::npos : offset_of(s, 1);
         if (end == std::string_view::npos || (separator.empty() && end == s.size())) break;
         out.emplace_back(std::string(s.substr(0, end)));
@@ -207,7 +225,7 @@ Value escape_key(Arguments args) {
 constexpr Function kFunctions[] = {
     {"(string).contains(string): bool",
      [](Arguments args) -> Value {
-         return args[0].text().find(args[1].text()) != std::string_view::npos;
+         return search(args[0].text(), args[1].text()) != std::string_view::npos;
      },
      Cost::kProduct},
     {"(string).startsWith(string): bool",
@@ -217,10 +235,10 @@ constexpr Function kFunctions[] = {
      [](Arguments args) -> Value { return args[0].text().ends_with(args[1].text()); },
      Cost::kPrefix},
     {"(string).charAt(int): string", char_at},
-    {"(string).indexOf(string): int", index_of, Cost::kFind},
-    {"(string).indexOf(string, int): int", index_of, Cost::kFind},
-    {"(string).lastIndexOf(string): int", last_index_of, Cost::kFind},
-    {"(string).lastIndexOf(string, int): int", last_index_of, Cost::kFind},
+    {"(string).indexOf(string): int", index_of},
+    {"(string).indexOf(string, int): int", index_of},
+    {"(string).lastIndexOf(string): int", last_index_of},
+    {"(string).lastIndexOf(string, int): int", last_index_of},
     {"(string).lowerAscii(): string", change_case<'A', 'Z', 'a' - 'A'>},
     {"(string).upperAscii(): string", change_case<'a', 'z', 'A' - 'a'>},
     {"(string).replace(string, string): string", replace, Cost::kProduct},

@@ -67,6 +67,10 @@ class JsonMap final : public Map {
     Value key(std::size_t i) const override {
         return Value::borrowed(view((map_.begin() + static_cast<std::ptrdiff_t>(i))->key()));
     }
+    Value value(std::size_t i) const override {
+        return Value::from_json((map_.begin() + static_cast<std::ptrdiff_t>(i))->value(),
+                                inner(*type_));
+    }
 
   private:
     const json::object& map_;

@@ -24,12 +24,16 @@ struct Variable {
 // Declared as the last variable, this enables cel.bind(). It needs no value.
 Variable bind_macro();
 
-// The work that all expressions of one object or policy may do, for each unit of their cost budget.
-inline constexpr std::int64_t kTotalWorkPerCost = 2;
+// What the results of functions may hold at one time in an expression. A unit is an element, or
+// about 10 bytes of text. Upstream has no such limit: its cost does not bound the memory.
+inline constexpr std::int64_t kMaxBuilt = 1'000'000;
+inline constexpr const char* kTooMuchBuilt =
+    "operation cancelled: its values exceeded the limit of memory";
 
 class Program {
   public:
     // InvalidArgument with all that is wrong, as cel-go tells it ("ERROR: <input>:1:6: …").
+    // DeadlineExceeded if there is a current Deadline, and it passes.
     static base::Result<Program> compile(std::string_view text,
                                          const std::vector<Variable>& variables);
 
@@ -43,14 +47,13 @@ class Program {
     struct Outcome {
         Value value;  // or an error
         std::int64_t cost = 0;   // in upstream's units, and at most what upstream charges
-        bool cancelled = false;  // it has exceeded a limit, and `cost` is above the one given
-        // About the elements that it has visited. Upstream's cost leaves out much of that, such as
-        // the content of compared objects, and relies on a deadline instead.
-        std::int64_t work = 0;
-        bool is_overworked = false;  // it was cancelled by a limit that upstream does not have
+        bool cancelled = false;  // `cost` is above the limit that was given
+        // A limit that upstream does not have has ended it: the deadline, or kMaxBuilt.
+        bool is_interrupted = false;
+        std::int64_t built = 0;  // what `value` may hold, in the units of kMaxBuilt
     };
     // `values`: of the variables, in their order. What they refer to must live as long as the
-    // outcome.
+    // outcome. It runs under the current Deadline, or else under one of its own.
     Outcome run(std::span<const Value> values, std::int64_t cost_limit) const;
 
   private:

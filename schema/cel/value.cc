@@ -88,6 +88,7 @@ class OwnMap final : public Map, public Built {
         return entries_[it->second].second;
     }
     Value key(std::size_t i) const override { return entries_[i].first; }
+    Value value(std::size_t i) const override { return entries_[i].second; }
 
   private:
     std::vector<std::pair<Value, Value>> entries_;
@@ -153,6 +154,10 @@ std::optional<int> compare_numbers(const Value& a, const Value& b) {
 
 std::string List::key_of(const Value& element) const {
     return key_text(element);
+}
+
+Value Map::value(std::size_t i) const {
+    return find(key(i)).value_or(Value());
 }
 
 bool Map::equals(const Map& other, Comparer& equal) const {
@@ -222,11 +227,11 @@ std::size_t Value::size() const {
 }
 
 bool equals(const Value& a, const Value& b) {
-    return Comparer(INT64_MAX)(a, b);
+    return Comparer()(a, b);
 }
 
 bool Comparer::operator()(const Value& a, const Value& b) {
-    if (work_ > limit_) return false;
+    if (deadline_ != nullptr && deadline_->has_passed()) return false;
     if (a.is_number() && b.is_number()) return compare_numbers(a, b) == 0;
     if (a.as<Value::Text>() != nullptr && b.as<Value::Text>() != nullptr)
         return a.text().size() == b.text().size() && spend(a.text().size() / kUnitBytes) &&

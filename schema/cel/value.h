@@ -11,6 +11,7 @@
 #include <variant>
 #include <vector>
 
+#include "schema/cel/deadline.h"
 #include "schema/cel/type.h"
 
 namespace api::cel {
@@ -36,6 +37,8 @@ class Map {
     // nullopt where there is no such key.
     virtual std::optional<Value> find(const Value& key) const = 0;
     virtual Value key(std::size_t i) const = 0;
+    // The value of key(i), or null. A map whose keys can be long has it without a lookup.
+    virtual Value value(std::size_t i) const;
     // Whether it has fields of a type, not keys.
     virtual bool is_object() const { return false; }
     virtual bool equals(const Map& other, Comparer& equal) const;
@@ -145,23 +148,22 @@ class Value {
 // not equal.
 bool equals(const Value& a, const Value& b);
 
-// equals() with a limit on the work of all its calls: one unit for each nested value that it
-// visits, and for each kUnitBytes. Beyond the limit, it returns false at once.
+// equals() that reports to the current Deadline, if there is one: a step for each nested value that
+// it visits, and for each kUnitBytes. Once that has passed, it returns false at once.
 class Comparer {
   public:
     static constexpr std::size_t kUnitBytes = 256;
 
-    explicit Comparer(std::int64_t limit) : limit_(limit) {}
     bool operator()(const Value& a, const Value& b);
-    // Counts a nested value and its key. False beyond the limit.
+    // Counts a nested value and its key. False once the deadline has passed.
     bool visit(std::string_view key = {}) { return spend(1 + (key.size() / kUnitBytes)); }
-    std::int64_t work() const { return work_; }
 
   private:
-    bool spend(std::size_t work) { return (work_ += static_cast<std::int64_t>(work)) <= limit_; }
+    bool spend(std::size_t steps) {
+        return deadline_ == nullptr || deadline_->spend(static_cast<std::int64_t>(steps));
+    }
 
-    std::int64_t limit_;
-    std::int64_t work_ = 0;
+    Deadline* deadline_ = Deadline::current();
 };
 
 // -1, 0 or 1; nullopt for what has no order (also NaN).

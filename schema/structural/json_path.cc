@@ -4,7 +4,7 @@
 #include <boost/json.hpp>
 #include <charconv>
 
-#include "schema/cel/regex.h"
+#include "schema/cel/pattern.h"
 #include "schema/structural/node.h"
 
 namespace api::structural {
@@ -239,7 +239,7 @@ bool compare(const json::value& a, const json::value& b, Step::Op op) {
         const std::string_view left(a.get_string().data(), a.get_string().size());
         const std::string_view right(b.get_string().data(), b.get_string().size());
         if (op == Op::kMatches) {
-            const auto regex = Regex::compile(right);
+            const auto regex = cel::Pattern::compile(right, left.size());
             return regex && regex->matches(left);
         }
         order = left.compare(right);

@@ -11,6 +11,7 @@
 #include "api/proto/apiextensions_v1.pb.h"
 #include "api/proto/meta_v1.pb.h"
 #include "schema/cel/formats.h"
+#include "schema/cel/pattern.h"
 #include "schema/structural/rules.h"
 
 namespace api::structural {
@@ -108,7 +109,7 @@ void set_value_checks(const Props& props, Node* out) {
     out->unique_items = props.uniqueitems();
     out->pattern = props.pattern();
     if (!out->pattern.empty())
-        if (auto regex = Regex::compile(out->pattern)) out->regex = std::move(*regex);
+        if (const auto pattern = cel::Pattern::compile(out->pattern)) out->regex = pattern->regex();
     for (const auto& value : props.enum_())
         out->enumeration.push_back(parse_raw(value.raw()));
     out->required.assign(props.required().begin(), props.required().end());

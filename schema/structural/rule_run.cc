@@ -6,6 +6,7 @@
 #include <boost/json.hpp>
 
 #include "api/field_errors.h"
+#include "schema/cel/deadline.h"
 #include "schema/structural/checks.h"
 #include "schema/structural/path.h"
 #include "schema/structural/rules.h"
@@ -20,7 +21,6 @@ namespace {
 // What an expression, and all of an object's, may cost: upstream's limits.
 constexpr std::int64_t kCallLimit = 1'000'000;
 constexpr std::int64_t kBudget = 10'000'000;
-constexpr std::int64_t kWork = kBudget * cel::kTotalWorkPerCost;  // ours
 constexpr std::size_t kLongestMessage = 5 << 10;
 
 // A place in the object and what was there before, as far as that can be told.
@@ -125,19 +125,9 @@ class Runner {
         else if (rule.uses_old)
             variables[1] = place.before();
         const auto outcome = rule.program->run(variables, kCallLimit);
-        work_left_ -= outcome.work;
-        if (!outcome.is_overworked) budget_ -= outcome.cost;
-        // Limits that upstream lacks must not freeze an object that was accepted.
-        if (outcome.is_overworked || work_left_ < 0) {
-            stopped_ = changes_only(root_, {"metadata"});
-            if (stopped_ || (work_left_ >= 0 && place.is_same())) return;
-            if (is_beside_status_ && changes_only(root_, {"metadata", "status"})) {
-                checks_only_status_ = true;
-                work_left_ = kWork;
-                return;
-            }
-        }
-        if (budget_ < 0 || work_left_ < 0) {
+        budget_ -= outcome.cost;
+        if (outcome.is_interrupted) return interrupted(rule, place, at, outcome.value);
+        if (budget_ < 0) {
             stopped_ = true;
             return fault(
                 place, at,
@@ -150,6 +140,20 @@ class Runner {
         const bool same = place.has_old() ? place.is_same() : parent.is_same();
         if (!rule.uses_old && same) return;
         refuse(rule, place, at, message_of(rule, variables));
+    }
+
+    // Limits that upstream lacks must not freeze an object that was accepted.
+    void interrupted(const Rule& rule, const Place& place, const Path& at, const Value& error) {
+        stopped_ = changes_only(root_, {"metadata"});
+        if (stopped_ || (!deadline_.has_passed() && place.is_same())) return;
+        if (is_beside_status_ && changes_only(root_, {"metadata", "status"})) {
+            checks_only_status_ = true;
+            return deadline_.renew();
+        }
+        stopped_ = true;
+        fault(place, at,
+              fmt::format("'{}': no further validation rules will be run after rule: {}",
+                          error.error_message(), rule.text));
     }
 
     void broken(const Rule& rule, const Place& place, const Path& at,
@@ -175,7 +179,6 @@ class Runner {
         if (!rule.message_program) return rule.message;
         const auto outcome = rule.message_program->run(variables, kCallLimit);
         budget_ -= outcome.cost;
-        work_left_ -= outcome.work;
         if (outcome.value.as<Value::Text>() == nullptr) return rule.message;
         constexpr auto kBlanks = " \t\r\n\v\f";
         std::string_view text = outcome.value.text();
@@ -205,7 +208,9 @@ class Runner {
     std::string prefix_;
     FieldErrors& errors_;
     std::int64_t budget_ = kBudget;
-    std::int64_t work_left_ = kWork;
+    cel::Deadline own_deadline_;
+    cel::Deadline& deadline_ = cel::Deadline::current_or(own_deadline_);
+    const cel::Deadline::Scope scope_{deadline_};
     Place root_;
     bool is_beside_status_ = false;  // in another top-level field
     bool checks_only_status_ = false;

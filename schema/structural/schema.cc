@@ -4,6 +4,7 @@
 #include <boost/json.hpp>
 
 #include "api/proto/apiextensions_v1.pb.h"
+#include "schema/cel/deadline.h"
 #include "schema/structural/checks.h"
 #include "schema/structural/node.h"
 #include "schema/structural/rules.h"
@@ -22,6 +23,9 @@ std::shared_ptr<const Schema> Schema::make(const Props* props, FieldErrors* erro
         out->root_ = std::make_unique<Node>();
         return out;
     }
+    // The schema is stored, and outlives the request that first needs it.
+    cel::Deadline none(cel::Deadline::kNone);
+    const cel::Deadline::Scope scope(none);
     FieldErrors found;
     check_structure(*props, std::string(path), &found);
     if (errors != nullptr) errors->insert(errors->end(), found.begin(), found.end());

@@ -7,6 +7,7 @@
 #include "api/field_errors.h"
 #include "api/proto/apiextensions_v1.pb.h"
 #include "api/ungated.h"
+#include "schema/cel/pattern.h"
 #include "schema/structural/definition_checks.h"
 #include "schema/structural/node.h"
 
@@ -168,7 +169,7 @@ void Checker::values(const Props& s, bool skip_any_of, bool skip_first_all_of,
         nested(s.oneof(i), false, index(path, "oneOf", i));
     if (s.has_not_()) nested(s.not_(), false, path + ".not");
     if (s.pattern().empty()) return;
-    if (const auto regex = Regex::compile(s.pattern()); !regex)
+    if (const auto regex = cel::Pattern::compile(s.pattern()); !regex)
         invalid(path + ".pattern", s.pattern(),
                 "must be a valid regular expression, but isn't: " + regex.error().message);
 }

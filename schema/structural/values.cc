@@ -11,6 +11,7 @@
 #include "api/codec/quote.h"
 #include "api/codec/reader.h"
 #include "schema/cel/formats.h"
+#include "schema/cel/pattern.h"
 #include "schema/structural/checks.h"
 #include "schema/structural/numbers.h"
 #include "schema/structural/path.h"
@@ -238,8 +239,10 @@ Result Checker::string(std::string_view s, const Node& node, const Path& at) con
     } else if (node.min_length && length < *node.min_length) {
         out.add(invalid(at, v, fmt::format("should be at least {} chars long", *node.min_length)));
     } else if (!node.pattern.empty() && !(node.regex && node.regex->matches(s))) {
-        const auto regex = Regex::compile(node.pattern);
-        const std::string fault = regex ? "" : ", but pattern is invalid: " + regex.error().message;
+        std::string fault;
+        if (!node.regex)
+            if (const auto pattern = cel::Pattern::compile(node.pattern); !pattern)
+                fault = ", but pattern is invalid: " + pattern.error().message;
         out.add(invalid(at, v, fmt::format("should match '{}{}'", node.pattern, fault)));
     }
     if (!node.format.empty() && node.type != Node::Type::kInteger && !has_format(node.format, s))

@@ -16,6 +16,7 @@ class MemoryStore : public kvstore::Client {
     const std::map<std::string, mvccpb::KeyValue>& keys() const { return keys_; }
     bool full = false;  // takes no puts
     std::string failing_key;  // a transaction that begins with a put of it fails
+    bool yields = false;  // other work runs before a transaction does
     int calls = 0;  // ranges and transactions
     std::uint64_t member_id = 1;
     std::function<void()> after_next_range;
@@ -42,6 +43,7 @@ class MemoryStore : public kvstore::Client {
         co_return out;
     }
     base::Task<etcdserverpb::TxnResponse> txn(etcdserverpb::TxnRequest request) override {
+        if (yields) co_await base::yield();
         ++calls;
         etcdserverpb::TxnResponse out;
         out.set_succeeded(true);

@@ -4,7 +4,7 @@ sources = files(
   'admission_test.cc', 'api_services_test.cc', 'cache_progress_test.cc', 'draft_test.cc', 'settled_spec_test.cc', '../api/all_messages.cc',
   'cache_set_test.cc', 'definitions_test.cc', 'impersonation_test.cc', 'mutating_policy_test.cc',
   'node_authorizer_test.cc', 'policy_test.cc', 'proxy_test.cc', 'rbac_test.cc', 'registry_test.cc', 'field_managers_test.cc', 'request_info_test.cc', 'selection_test.cc',
-  'round_trips_test.cc', 'service_addresses_test.cc', 'store_probe_test.cc', 'stored_object_test.cc', 'token_file_test.cc', 'tokens_test.cc', 'watch_test.cc', 'write_filter_test.cc')
+  'contention_test.cc', 'round_trips_test.cc', 'service_addresses_test.cc', 'store_probe_test.cc', 'stored_object_test.cc', 'token_file_test.cc', 'tokens_test.cc', 'watch_test.cc', 'write_filter_test.cc')
 apiserver_test = executable('apiserver_test', joined ? run_command(join, sources, check: true).stdout().strip().split('\n') : sources,
   encryption_messages[1],
   cpp_pch: '../../apiserver/pch/apiserver_pch.h',

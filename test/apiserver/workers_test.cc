@@ -3,6 +3,7 @@
 
 #include <fmt/format.h>
 
+#include <atomic>
 #include <list>
 #include <thread>
 
@@ -224,6 +225,64 @@ TEST_F(ThreeWorkers, ShareCustomResources) {
         "versions":[{"name":"v1","served":true,"storage":true,"subresources":{"status":{}},"schema":
           {"openAPIV3Schema":{"type":"object","x-kubernetes-preserve-unknown-fields":true}}}]}})");
     patch_together(kWidgets, R"("apiVersion":"example.com/v1","kind":"Widget")", R"({"size":1})");
+}
+
+TEST_F(ThreeWorkers, ShareTheChargesOfAQuota) {
+    const std::string quotas = "/api/v1/namespaces/default/resourcequotas";
+    callers_.front().expect(201, "POST", quotas, R"({"metadata":{"name":"q"}})");
+    callers_.front().expect(200, "PATCH", quotas + "/q/status",
+                            R"({"status":{"hard":{"secrets":"30"},"used":{"secrets":"0"}}})");
+    std::atomic<int> created = 0;
+    std::list<std::thread> threads;
+    for (Caller& caller : callers_)
+        threads.emplace_back([&] {
+            for (int i = 0; i < kObjects; ++i)
+                if (caller
+                        .send("POST", "/api/v1/namespaces/default/secrets",
+                              R"({"metadata":{"generateName":"s"}})")
+                        .status == 201)
+                    ++created;
+        });
+    for (std::thread& thread : threads)
+        thread.join();
+    EXPECT_EQ(created, 30);
+}
+
+// Matching the pattern would reserve more time than a loop gives, in every build.
+TEST_F(ThreeWorkers, RunSlowRulesAndPoliciesOnOtherThreads) {
+    const std::string admission = "/apis/admissionregistration.k8s.io/v1/validatingadmission";
+    Caller& admin = callers_.front();
+    admin.expect(201, "POST", "/apis/apiextensions.k8s.io/v1/customresourcedefinitions",
+                 R"json({"metadata":{"name":"widgets.example.com"},"spec":{
+        "group":"example.com","scope":"Namespaced","names":{"plural":"widgets","kind":"Widget"},
+        "versions":[{"name":"v1","served":true,"storage":true,"schema":{"openAPIV3Schema":{
+          "type":"object","properties":{"spec":{"type":"string","maxLength":100000,
+            "x-kubernetes-validations":[{"rule":"self.matches('^(a|x{1000}x{1000}x{1000})')"}]}}}}}]}})json");
+    admin.expect(201, "POST", admission + "policies", R"json({"metadata":{"name":"p"},"spec":{
+        "matchConstraints":{"resourceRules":[{"operations":["CREATE"],"apiGroups":["example.com"],
+          "apiVersions":["*"],"resources":["*"]}]},
+        "validations":[{"expression":"object.spec.matches('^(a|x{1000}x{1000}x{1000})')"},
+                       {"expression":"authorizer.path('/').check('get').allowed()"},
+                       {"expression":"object.metadata.name != 'denied'"}]}})json");
+    admin.expect(
+        201, "POST", admission + "policybindings",
+        R"({"metadata":{"name":"p"},"spec":{"policyName":"p","validationActions":["Deny"]}})");
+    std::list<std::thread> threads;
+    for (Caller& caller : callers_)
+        threads.emplace_back([&, own = threads.size()] {
+            caller.await_ok(kWidgets);
+            const auto create = [&](int status, const std::string& name, char first) {
+                return caller.expect(status, "POST", kWidgets,
+                                     fmt::format(R"({{"apiVersion":"example.com/v1","kind":"Widget",
+                    "metadata":{{"name":"{}"}},"spec":"{}"}})",
+                                                 name, std::string(100'000, first)));
+            };
+            create(201, fmt::format("w{}", own), 'a');
+            EXPECT_NE(create(422, "w", 'b').find("failed rule"), std::string::npos);
+            EXPECT_NE(create(422, "denied", 'a').find("!= 'denied'"), std::string::npos);
+        });
+    for (std::thread& thread : threads)
+        thread.join();
 }
 
 TEST_F(ThreeWorkers, AllEnforceAChangeOfRbacOnceOneHasAcknowledgedIt) {

@@ -8,7 +8,7 @@ import sys
 import time
 from collections.abc import Iterable
 
-from conformance.amplification import headers, objects, random_objects, responses
+from conformance.amplification import expressions, headers, objects, random_objects, responses
 from conformance.amplification.plane import Plane, Trial
 
 
@@ -19,15 +19,19 @@ def main() -> int:
     parser.add_argument("--minutes", type=float, help="Instead, run random pairs of objects for this much CPU time.")
     parser.add_argument("--seed", type=int, default=1, help="Of the first random pair.")
     options = parser.parse_args()
-    plane, ran, failed = Plane("--set=node-grace-seconds: 86400", *responses.flags()), 0, 0
+    plane, ran, failed = Plane("--set=node-grace-seconds: 86400", "--set=api-workers: 1", *responses.flags()), 0, 0
     trials: Iterable[tuple[str, Trial]]
     if options.minutes is None:
-        trials = itertools.chain(headers.trials(plane), responses.trials(plane), objects.trials(plane))
+        trials = itertools.chain(
+            headers.trials(plane), responses.trials(plane), objects.trials(plane), expressions.trials(plane)
+        )
     else:
         trials = random_objects.trials(plane, options.seed)
     for name, trial in trials:
         if re.search(options.pattern, name):
-            faults = plane.faults(trial, options.scale)
+            # An expression may use its whole deadline, but not while others wait.
+            judge = plane.stalls if name.startswith("expressions") else plane.faults
+            faults = judge(trial, options.scale)
             print(f"{name}: {'; '.join(faults) or 'ok'}", flush=True)
             ran, failed = ran + 1, failed + bool(faults)
         minutes = (time.process_time() + sum(cost.seconds for cost in plane.usage().values())) / 60

@@ -299,6 +299,30 @@ TEST_F(CustomDeletionTest, AFailingResourceIsNamedAndDoesNotKeepTheRestOfANamesp
     });
 }
 
+TEST_F(CustomDeletionTest, ANamespaceWaitsForACrdThatTheInformerLacks) {
+    test::on_loop(loop_, [this]() -> base::Awaitable<void> {
+        bool is_cut_off = true;
+        server_->reactor = [&](const test::Call& call) -> std::optional<base::Error> {
+            if (!is_cut_off || call.resource != "customresourcedefinitions" || call.verb != "watch")
+                return std::nullopt;
+            return api::internal("the watch is down");
+        };
+        co_await start(controllers::make_namespace(loop_, client_, *informers_));
+        co_await add_part(nullptr);
+        EXPECT_TRUE(co_await client_->remove<Namespace>("", "own"));
+        const auto is_gone = [this] { return server_->find<Namespace>("own") == nullptr; };
+        const auto has_tried = [&] {
+            return is_gone() || server_->find<Namespace>("own")->status().conditions_size() > 0;
+        };
+        EXPECT_TRUE(co_await test::eventually(has_tried));
+        is_cut_off = false;
+        EXPECT_TRUE(co_await test::eventually(is_gone));
+        EXPECT_EQ(find_part(), nullptr);
+        server_->reactor = nullptr;
+        co_await stop();
+    });
+}
+
 TEST_F(CustomDeletionTest, ADeletedCustomObjectFreesItsQuotaPromptly) {
     test::on_loop(loop_, [this]() -> base::Awaitable<void> {
         using api::core::ResourceQuota;

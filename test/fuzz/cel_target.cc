@@ -4,9 +4,10 @@
 #include <boost/json.hpp>
 
 #include "base/check.h"
+#include "schema/cel/deadline.h"
 #include "schema/cel/formats.h"
+#include "schema/cel/pattern.h"
 #include "schema/cel/program.h"
-#include "schema/cel/regex.h"
 #include "schema/structural/json_path.h"
 #include "test/fuzz/target.h"
 
@@ -23,6 +24,8 @@ void run_expression(std::string_view text) {
     using namespace api::cel;
     static const std::vector<Variable> kVariables = {{"self", make_type(Type::Kind::kDyn)},
                                                      {"names", parse_type("list(string)")}};
+    Deadline deadline(std::chrono::milliseconds(20));
+    const Deadline::Scope scope(deadline);
     const auto program = Program::compile(text, kVariables);
     if (!program) return;
     const Value variables[] = {Value::from_json(object(), kVariables[0].type),
@@ -44,7 +47,7 @@ void run(std::string_view input) {
             return;
         case 2: {
             const std::string_view pattern = in.piece();
-            if (const auto regex = api::Regex::compile(pattern)) regex->find_all(in.rest());
+            if (const auto regex = api::cel::Pattern::compile(pattern)) regex->find_all(in.rest(), -1);
             return;
         }
         default: {

@@ -6,7 +6,7 @@ import pathlib
 import re
 import urllib.parse
 
-from harness import COXSWAIN, equal, eventually, main
+from harness import COXSWAIN, contains, equal, eventually, main
 from harness.api_servers import LoneApi
 
 api = LoneApi("limits", COXSWAIN)
@@ -236,7 +236,7 @@ def denies(why):
 def cel_values_are_bounded():
     doubled = "[dyn(1)]" + ".map(x, dyn([x, x]))" * 60
     for name, why, expression in (
-        ("shared", "cost limit exceeded", f"{doubled} == {doubled}"),
+        ("pattern", "of CPU time", "'a'.matches(object.data.a.replace('x', '(a{1000}){1000}'))"),
         ("deep", DEPTH, "[dyn(1)]" + f".map(x, dyn({'[' * 20}x{']' * 20}))" * 30 + " != []"),
         ("replaced", BYTES, "object.data.a.replace('', object.data.a) != ''"),
     ):
@@ -244,6 +244,16 @@ def cel_values_are_bounded():
     patch = {"expression": f"[JSONPatch{{op: 'add', path: '/a', value: {doubled}}}]"}
     mutations = [{"patchType": "JSONPatch", "jsonPatch": patch}]
     with_policy("printed", denies(ELEMENTS), mutations=mutations, reinvocationPolicy="Never")
+
+
+def a_slow_policy_is_evaluated_on_another_thread() -> None:
+    """It compares 8 million lists, for which upstream charges nothing."""
+    doubled = "[dyn(1)]" + ".map(x, dyn([x, x]))" * 22
+    with_policy(
+        "slow", lambda status, text: equal(status, 201, text), validations=[{"expression": f"{doubled} == {doubled}"}]
+    )
+    threads = pathlib.Path(f"/proc/{api.process.pid}/task").glob("*/comm")
+    contains([thread.read_text() for thread in threads], "api-cel\n")
 
 
 def policies_and_match_conditions_have_a_total_cost():
@@ -256,7 +266,9 @@ def policies_and_match_conditions_have_a_total_cost():
     exhausted = denies("running out of cost budget")
     with_policy("validations-28", allows, validations=checks(28))
     with_policy("validations-29", exhausted, validations=checks(29))
-    with_policy("variables", exhausted, variables=checks(29), validations=[{"expression": "variables.c28"}])
+    every = " && ".join(f"variables.c{i}" for i in range(29))
+    with_policy("variables", exhausted, variables=checks(29), validations=[{"expression": every}])
+    with_policy("unread", allows, variables=checks(29), validations=[{"expression": "variables.c28"}])
     with_policy("conditions-7", allows, matchConditions=checks(7), validations=[{"expression": "true"}])
     with_policy("conditions-8", exhausted, matchConditions=checks(8), validations=[{"expression": "true"}])
 
@@ -371,6 +383,7 @@ main(
         cel_compile_errors_are_bounded,
         cel_types_are_bounded,
         cel_values_are_bounded,
+        a_slow_policy_is_evaluated_on_another_thread,
         policies_and_match_conditions_have_a_total_cost,
         what_is_stored_has_a_bounded_decoded_size,
         a_map_that_cannot_be_stored_is_rejected_while_it_is_parsed,

@@ -300,15 +300,15 @@ def a_manager_keeps_its_fields_when_its_version_is_not_served() -> None:
     api.expect(409, "PATCH", path + "?fieldManager=other", body, **APPLY)
 
 
-def our_limit_on_work_does_not_hold_a_finalizer() -> None:
+def a_rule_that_upstream_hardly_charges_is_accepted() -> None:
     kind = Kind("costly")
     path = kind.create("a", {"finalizers": ["a.test/f"]}, spec={"list": [f"{i:x>500}" for i in range(200)]})
     rule = {
-        "x-kubernetes-validations": [{"rule": "self.all(x, size(self + oldSelf) > 0)"}] * 25,
+        "x-kubernetes-validations": [{"rule": "self.all(x, size(self + oldSelf) > 0)"}],
         "x-kubernetes-list-type": "set",
     }
     kind.change(fields(list={"type": "array", "maxItems": 300, "items": TEXT, **rule}))
-    api.expect(422, "PATCH", path, {"spec": {"list": [f"{i:y>500}" for i in range(200)]}})
+    api.expect(200, "PATCH", path, {"spec": {"list": [f"{i:y>500}" for i in range(200)]}})
     api.expect(200, "PATCH", path + "/status", {"status": {"n": 1}})
     api.expect(200, "DELETE", path)
     api.expect(200, "PATCH", path, {"metadata": {"finalizers": None}})
@@ -431,7 +431,7 @@ SHARED = [
 OURS = [
     the_pods_of_an_accepted_template_are_accepted,
     ordinary_objects_that_upstream_can_store_are_accepted,
-    our_limit_on_work_does_not_hold_a_finalizer,
+    a_rule_that_upstream_hardly_charges_is_accepted,
     the_text_of_an_earlier_release_is_no_change,
     a_write_that_meets_a_changed_crd_starts_again,
     a_mutation_sees_the_defaults_of_the_one_before,

@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """An API server with several workers behaves like one server, and its cache serves what the datastore would."""
 
+import collections
 import concurrent.futures
 import json
 import os
@@ -157,6 +158,55 @@ def controllers_and_the_scheduler_work_through_the_workers():
     contains(cluster.kubectl("get", "--raw", "/metrics"), sli + ',subresource="binding",verb="POST",version="v1"} 4')
 
 
+def transactions() -> int:
+    """The datastore refreshes its metrics every second, so this waits until they include every write so far."""
+
+    def sample(name: str) -> float:
+        lines = first.call("GET", "/metrics", accept="*/*").splitlines()
+        return next(float(line.split()[1]) for line in lines if line.startswith(name + " "))
+
+    revision = int(first.call("GET", "/api/v1/podtemplates")["metadata"]["resourceVersion"])
+    eventually("the metrics are fresh", lambda: sample("etcd_debugging_mvcc_current_revision") >= revision)
+    return int(sample("etcd_mvcc_txn_total"))
+
+
+def at_once(requests: list[tuple[str, str, object]]) -> tuple[dict[int, int], int]:
+    """How many responses have each status, and the datastore's transactions meanwhile."""
+    before = transactions()
+    with concurrent.futures.ThreadPoolExecutor(len(requests)) as pool:
+        statuses = collections.Counter(pool.map(lambda r: first.new_connection().request(*r)[0], requests))
+    used = transactions() - before
+    print(f"# {len(requests)} times {requests[0][0]} {requests[0][1]}: {used} transactions")
+    return dict(statuses), used
+
+
+def writers_of_one_key_do_not_repeat_their_transactions() -> None:
+    """The bounds leave room for the controllers' own writes. Without a queue, the counts are 500 to 4,000."""
+    at = config_maps("contended").removesuffix("/configmaps")
+    first.expect(201, "POST", at + "/resourcequotas", {"metadata": {"name": "q"}, "spec": {"hard": {"secrets": "80"}}})
+    eventually("the quota is counted", lambda: first.call("GET", at + "/resourcequotas/q")["status"].get("used"))
+    statuses, used = at_once([("POST", at + "/secrets", {"metadata": {"name": f"s{i}"}}) for i in range(100)])
+    equal((statuses, used < 400), ({201: 80, 403: 20}, True), f"{used} transactions")
+
+    secret = at + "/secrets/" + first.call("GET", at + "/secrets")["items"][0]["metadata"]["name"]
+    statuses, used = at_once([("PATCH", secret, {"metadata": {"labels": {f"l{i}": ""}}}) for i in range(100)])
+    equal((statuses, used < 300), ({200: 100}, True), f"{used} transactions")
+
+    pod = {"containers": [{"name": "c", "image": "i"}]}
+    for i in range(60):
+        first.expect(201, "POST", at + "/pods", {"metadata": {"name": f"p{i}", "labels": {"a": "b"}}, "spec": pod})
+    budgets = "/apis/policy/v1/namespaces/contended/poddisruptionbudgets"
+    budget = {"minAvailable": 20, "selector": {"matchLabels": {"a": "b"}}}
+    first.expect(201, "POST", budgets, {"metadata": {"name": "b"}, "spec": budget})
+    eventually("all pods are ready", lambda: first.call("GET", budgets + "/b")["status"]["disruptionsAllowed"] == 40)
+    eviction = {"apiVersion": "policy/v1", "kind": "Eviction"}
+    requests = [("POST", f"{at}/pods/p{i}/eviction", eviction | {"metadata": {"name": f"p{i}"}}) for i in range(60)]
+    statuses, used = at_once(requests)
+    equal((statuses, used < 350), ({201: 40, 429: 20}, True), f"{used} transactions")
+    first.expect(200, "DELETE", at)
+    eventually("the namespace is gone", lambda: not first.answers(at))
+
+
 def watches_end_cleanly_and_a_restart_loads_many_keys():
     # More keys than are loaded without first finding where the pages end.
     maps = config_maps("many")
@@ -186,6 +236,7 @@ main(
         pages_show_the_revision_of_the_first_page,
         controllers_and_the_scheduler_work_through_the_workers,
         pods_that_admission_takes_from_their_owner_are_created_once,
+        writers_of_one_key_do_not_repeat_their_transactions,
         watches_end_cleanly_and_a_restart_loads_many_keys,
     ]
 )

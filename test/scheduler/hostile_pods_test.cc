@@ -7,6 +7,7 @@
 #include "api/codec/yaml.h"
 #include "api/proto/core_v1_persistentvolume.pb.h"
 #include "api/proto/storage_v1.pb.h"
+#include "base/virtual_time.h"
 #include "scheduler/devices/allocator.h"
 #include "scheduler/framework.h"
 #include "scheduler/plugins/plugins.h"
@@ -193,6 +194,15 @@ TEST_F(HostilePods, ADeviceSelectorHasACostLimit) {
     for (int depth = 0; depth < 12; ++depth)
         selector = "[0,1,2,3,4,5,6,7,8,9].all(x, " + selector + ")";
     expect_rejected(pod_with_device(selector), "actual cost limit exceeded");
+}
+
+TEST_F(HostilePods, ADeviceSelectorHasADeadline) {
+    const base::VirtualTime time(1);
+    std::string pattern;
+    for (int i = 0; i < 6000; ++i)
+        pattern += "a{1000}";
+    expect_rejected(pod_with_device(R"(device.driver.matches("a" + ")" + pattern + "\")"),
+                    "it needs more than 5s of CPU time");
 }
 
 TEST_F(HostilePods, DeviceAllocationEndsWithItsBudget) {

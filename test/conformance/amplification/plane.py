@@ -1,5 +1,6 @@
 """A whole control plane, what a trial costs each of its processes, and the oracle for that cost."""
 
+import concurrent.futures
 import contextlib
 import dataclasses
 import json
@@ -17,6 +18,7 @@ from harness.api_servers import api_of
 Trial = Callable[[float], int]
 # Eight times the size takes 8 times as long, or 64. Below half a second, noise would decide.
 NOTABLE_SECONDS, MAX_RATIO = 0.5, 24
+MAX_WAIT_SECONDS = 0.25
 FIXED_BYTES, BYTES_PER_BYTE = 160 << 20, 4
 
 
@@ -84,6 +86,24 @@ class Plane:
             name: Cost(now.seconds - before[name].seconds, now.peak_bytes - before[name].peak_bytes)
             for name, now in self.usage().items()
         }
+
+    def stalls(self, trial: Trial, share: float = 1) -> list[str]:
+        """Whether another client waits too long, in CPU time of the API loop. The server must have one worker."""
+        threads = self.processes["server"].glob("task/*")
+        [loop] = (thread for thread in threads if (thread / "comm").read_text() == "api\n")
+
+        def seconds() -> float:
+            return int((loop / "schedstat").read_text().split()[0]) / 1e9
+
+        other, longest = self.api.new_connection(), 0.0
+        with concurrent.futures.ThreadPoolExecutor(1) as pool:
+            running = pool.submit(self.faults, trial, share, is_timed=False)
+            while not running.done():
+                before = seconds()
+                other.expect(200, "GET", "/api/v1/namespaces/default")
+                longest = max(longest, seconds() - before)
+                time.sleep(0.02)
+        return running.result() + ([f"another client waits for {longest:.2f} s"] if longest > MAX_WAIT_SECONDS else [])
 
     def faults(self, trial: Trial, share: float = 1, is_timed: bool = True) -> list[str]:
         size, large = self.measure(trial, share)

@@ -87,17 +87,9 @@ TEST(CelCost, AtRunTimeIsAtMostTheEstimate) {
     }
 }
 
-TEST(CelCost, ComparingLongStringsStaysWithinTheLimitOfWork) {
+TEST(CelCost, ComparingLongStringsCostsByTheirNumber) {
     for (const char* text : {"oldSelf.all(x, x in self)", "sets.contains(self, oldSelf)"})
         EXPECT_TRUE(run_on(text, distinct_strings(90, 1000), 10'000).value.is_true()) << text;
-}
-
-TEST(CelCost, WhatUpstreamDoesNotChargeIsStillBounded) {
-    for (const char* text :
-         {"self.all(x, [self] == [oldSelf])", "self.all(x, self + self != [])"}) {
-        const auto outcome = run_on(text, distinct_strings(200, 1000), 10'000);
-        EXPECT_TRUE(outcome.cancelled && outcome.is_overworked) << text;
-    }
 }
 
 }  // namespace

@@ -4,6 +4,8 @@
 #include <gtest/gtest.h>
 
 #include "base/file.h"
+#include "base/virtual_time.h"
+#include "schema/cel/deadline.h"
 #include "schema/structural/field_path.h"
 #include "test/schema/structural/support.h"
 #include "test/support/source_root.h"
@@ -159,6 +161,28 @@ TEST(Rules, ThatFailThemselvesAreTold) {
             R"(l: Invalid value: "array": 'operation cancelled: actual cost limit exceeded': )"
             "no further validation rules will be run due to call cost exceeds limit for "
             "rule: too much"));
+}
+
+TEST(Rules, ThatRunOutOfTimeDoNotFreezeAnObject) {
+    const base::VirtualTime time(1);
+    const auto s = schema(
+        "{type: object, properties: {"
+        "spec: {type: integer, x-kubernetes-validations: [{rule: 'lists.range(self).all(x, true)', "
+        "message: slow}]}, "
+        "status: {type: integer, x-kubernetes-validations: [{rule: self > 0}]}}}");
+    const auto update = [&](const char* now) {
+        api::cel::Deadline deadline(std::chrono::milliseconds(1));
+        const api::cel::Deadline::Scope scope(deadline);
+        return check(*s, now, "{metadata: {finalizers: [a]}, spec: 5000, status: 1}");
+    };
+    EXPECT_THAT(update("{metadata: {}, spec: 5001, status: 1}"),
+                ElementsAre(R"(spec: Invalid value: "integer": 'operation interrupted: it needs )"
+                            "more than 0.001s of CPU time': no further validation rules will be "
+                            "run after rule: slow"));
+    EXPECT_THAT(update("{metadata: {}, spec: 5000, status: 1}"), IsEmpty());
+    EXPECT_THAT(update("{metadata: {}, spec: 5000, status: 2}"), IsEmpty());
+    EXPECT_THAT(update("{metadata: {}, spec: 5000, status: 0}"),
+                ElementsAre("status: Invalid value: 0: failed rule: self > 0"));
 }
 
 TEST(Rules, OfDefinitionsMustCompile) {
