@@ -1,6 +1,7 @@
 #include "api/ip.h"
 
 #include <arpa/inet.h>
+#include <fmt/format.h>
 
 #include <algorithm>
 #include <charconv>
@@ -8,6 +9,10 @@
 namespace api {
 
 std::string IpAddress::text() const {
+    // The C library would write "::192.0.2.1".
+    const auto word = [this](std::size_t at) { return bytes[at] << 8 | bytes[at + 1]; };
+    if (!v4 && network(96) == IpAddress{.v4 = false} && word(12) != 0)
+        return fmt::format("::{:x}:{:x}", word(12), word(14));
     char out[INET6_ADDRSTRLEN];
     return inet_ntop(v4 ? AF_INET : AF_INET6, bytes.data(), out, sizeof out);
 }
@@ -24,11 +29,13 @@ std::optional<WrittenAddress> read_ip(std::string_view text) {
     WrittenAddress out;
     IpAddress& ip = out.address;
     ip.v4 = text.find(':') == text.npos;
+    // An IPv6 address may end with an IPv4 address.
+    const std::size_t octets = text.find('.') == text.npos ? text.size() : text.rfind(':') + 1;
     std::string plain;
     for (std::size_t i = 0; i < text.size(); ++i) {
-        const bool starts_octet = plain.empty() || plain.back() == '.';
+        const bool starts_octet = plain.empty() || plain.back() == '.' || plain.back() == ':';
         const bool digit_follows = i + 1 < text.size() && text[i + 1] >= '0' && text[i + 1] <= '9';
-        if (ip.v4 && text[i] == '0' && starts_octet && digit_follows)
+        if (i >= octets && text[i] == '0' && starts_octet && digit_follows)
             out.has_zeros = true;
         else
             plain += text[i];

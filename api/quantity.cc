@@ -180,6 +180,10 @@ Quantity Quantity::of_milli(std::int64_t milli, Format format) {
 base::Result<Quantity> Quantity::parse(std::string_view text) {
     TRY(const Parts parts, split(text));
     TRY(const Suffix suffix, suffix_of(parts.suffix));
+    // Upstream takes a number without digits for zero, unless the suffix is extreme.
+    const bool has_digits = text.find_first_of("0123456789") < text.size() - parts.suffix.size();
+    if (!has_digits && (suffix.base == 2 ? suffix.exponent >= 50 : suffix.exponent < -9))
+        return base::invalid_argument("unable to parse numeric part of quantity");
     Quantity out;
     out.format_ = suffix.format;
     const Int v = suffix.base == 2 ? binary(parts.whole, parts.fraction, suffix.exponent)

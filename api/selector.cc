@@ -19,7 +19,7 @@ using Op = LabelRequirement::Op;
 
 std::optional<std::int64_t> integer(std::string_view s) {
     std::int64_t v = 0;
-    if (s.starts_with('+')) s.remove_prefix(1);
+    if (s.starts_with('+') && !s.starts_with("+-")) s.remove_prefix(1);
     const auto [end, ec] = std::from_chars(s.data(), s.data() + s.size(), v);
     if (s.empty() || ec != std::errc() || end != s.data() + s.size()) return std::nullopt;
     return v;
@@ -184,7 +184,6 @@ class Parser {
         if (open.token != Token::kOpen)
             return base::invalid_argument(fmt::format("found '{}' expected: '('", open.text));
         std::vector<std::string> out;
-        if (peek().token == Token::kClose) return take(), out;
         // Between two commas, and beside a parenthesis, stands the empty value.
         for (;;) {
             Lexeme next = take();
@@ -403,7 +402,8 @@ base::Result<FieldSelector> FieldSelector::parse(std::string_view text) {
     std::ranges::sort(parts);
     for (const auto part : parts) {
         if (part.empty()) continue;
-        const auto at = part.find_first_of("=!");
+        auto at = part.find('=');
+        if (at != std::string_view::npos && at > 0 && part[at - 1] == '!') --at;
         std::string_view op;
         for (const std::string_view known : {"!=", "==", "="})
             if (op.empty() && at != std::string_view::npos && part.substr(at).starts_with(known))
@@ -412,6 +412,7 @@ base::Result<FieldSelector> FieldSelector::parse(std::string_view text) {
             return base::invalid_argument(
                 fmt::format("invalid selector: '{}'; can't understand '{}'", text, part));
         TRY(std::string value, unescape(part.substr(at + op.size())));
+        if (at == 0 && value.empty()) continue;
         out.terms_.push_back({std::string(part.substr(0, at)), op != "!=", std::move(value)});
     }
     return out;

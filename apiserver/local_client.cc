@@ -23,6 +23,8 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "client/client_metrics.h"
+#include "apiserver/operations/apply.h"
+#include "api/codec/json.h"
 
 namespace apiserver {
 
@@ -153,6 +155,17 @@ class LocalClient final : public api::Client, public std::enable_shared_from_thi
             write.ignores_spec = ignores_spec(type, body);
             auto change = patch_with(*r, type, body, nullptr);
             return server_.registry().update(*r, ns, name, sub, std::move(change), write);
+        };
+        return run<api::ObjectPtr>(resource, std::move(request), std::move(call));
+    }
+
+    base::Task<api::ObjectPtr> apply(const api::ResourceInfo& resource,
+                                     api::ForcedApply what) override {
+        if (is_aggregated(resource)) return aggregated_->apply(resource, std::move(what));
+        auto request =
+            access_for("patch", resource, what.namespace_name, what.name, what.subresource);
+        auto call = [this, what = std::move(what)](const auto* r, WriteContext write) {
+            return do_apply(r, what, std::move(write));
         };
         return run<api::ObjectPtr>(resource, std::move(request), std::move(call));
     }
@@ -338,6 +351,22 @@ class LocalClient final : public api::Client, public std::enable_shared_from_thi
                                              write);
         co_return api::not_implemented("the subresource " + std::string(r->plural) + "/" + sub +
                                        " is not implemented");
+    }
+
+    base::Task<api::ObjectPtr> do_apply(const api::ResourceInfo* resource, api::ForcedApply what,
+                                        WriteContext write) {
+        ApplyRequest request{resource, what.subresource, what.namespace_name, what.name, {}};
+        CO_TRY(request.configuration.value, api::parse_json(what.body));
+        request.configuration.manager = write.manager = what.manager;
+        request.configuration.force = true;
+        const AccessRequest creation =
+            access_for("create", *resource, what.namespace_name, what.name);
+        std::function<base::Task<void>()> may_create = [this, &creation] {
+            return server_.authorizer().check(user_, creation);
+        };
+        CO_TRY(Applied applied, co_await apply_object(server_.registry(), std::move(request),
+                                                      std::move(may_create), std::move(write)));
+        co_return std::move(applied.object);
     }
 
     base::Task<void> do_remove(const api::ResourceInfo* r, std::string ns, std::string name,

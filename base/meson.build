@@ -7,6 +7,8 @@ base_lib = static_library('base', joined ? run_command(join, sources, check: tru
   'schedule.cc', 'time_zone.cc',
   # Apart, because a joined unit would include the headers of every architecture.
   'crc32c.cc',
+  # Apart, because only these need OpenSSL's X.509 headers.
+  'pem.cc', 'x509.cc',
   # Apart, because each new condition changes it.
   'conditions.cc',
   # Only the programs use these.

@@ -35,16 +35,33 @@ const std::array<Field, 5>& fields() {
     return kFields;
 }
 
+std::optional<int> number_in(std::string_view text) {
+    if (text.starts_with('+')) text.remove_prefix(1);
+    int value = 0;
+    const char* end = text.data() + text.size();
+    const auto read = std::from_chars(text.data(), end, value);
+    return read.ec == std::errc() && read.ptr == end ? std::optional(value) : std::nullopt;
+}
+
+// A CronJob's parser ignores a range that follows a star.
+bool is_star(std::string_view part) {
+    const std::string_view low = part.substr(0, part.find_first_of("-/"));
+    return low == "*" || low == "?";
+}
+
+std::vector<std::string_view> parts_in(std::string_view text) {
+    std::vector<std::string_view> out;
+    for (std::size_t at = 0; at <= text.size(); at += out.back().size() + 1)
+        out.push_back(text.substr(at, text.find(',', at) - at));
+    return out;
+}
+
 std::optional<int> value_of(const Field& field, std::string_view text) {
     const auto name = std::find(field.names.begin(), field.names.end(), text);
     if (name != field.names.end())
         return field.first + static_cast<int>(name - field.names.begin());
-    int value = 0;
-    const char* end = text.data() + text.size();
-    const auto read = std::from_chars(text.data(), end, value);
-    if (text.empty() || read.ec != std::errc() || read.ptr != end) return std::nullopt;
-    if (value < field.first || value > field.last) return std::nullopt;
-    return value;
+    const auto value = number_in(text);
+    return value && *value >= field.first && *value <= field.last ? value : std::nullopt;
 }
 
 // "*", "5", "1-5", each with "/step" or not.
@@ -52,14 +69,13 @@ std::optional<std::uint64_t> part_of(const Field& field, std::string_view text) 
     int step = 1;
     const auto slash = text.find('/');
     if (slash != text.npos) {
-        const std::string_view number = text.substr(slash + 1);
-        const char* end = number.data() + number.size();
-        const auto read = std::from_chars(number.data(), end, step);
-        if (read.ec != std::errc() || read.ptr != end || step < 1) return std::nullopt;
+        // Steps beyond the range are all alike, and must not overflow.
+        step = std::min(number_in(text.substr(slash + 1)).value_or(0), field.last + 1);
+        if (step < 1) return std::nullopt;
         text = text.substr(0, slash);
     }
     int from = field.first, to = std::min(field.last, field.names.size() == 7 ? 6 : field.last);
-    if (text != "*" && text != "?") {
+    if (!is_star(text)) {
         const auto dash = text.find('-');
         const auto low = value_of(field, text.substr(0, dash));
         const auto high = dash == text.npos ? low : value_of(field, text.substr(dash + 1));
@@ -74,15 +90,15 @@ std::optional<std::uint64_t> part_of(const Field& field, std::string_view text) 
     return out;
 }
 
-Result<std::uint64_t> bits_of(const Field& field, std::string_view text) {
+Result<std::uint64_t> bits_of(const Field& field, std::string_view text, bool cron_job) {
     std::uint64_t out = 0;
-    for (std::size_t at = 0; at <= text.size();) {
-        const auto comma = std::min(text.find(',', at), text.size());
-        const auto part = part_of(field, text.substr(at, comma - at));
+    for (const std::string_view one : parts_in(text)) {
+        if (cron_job && one.empty()) continue;
+        const bool is_typo = !cron_job && is_star(one) && one.find('-') != one.npos;
+        const auto part = is_typo ? std::nullopt : part_of(field, one);
         if (!part)
             return invalid_argument("\"" + std::string(text) + "\" is not a valid " + field.name);
         out |= *part;
-        at = comma + 1;
     }
     return out;
 }
@@ -119,10 +135,10 @@ Result<Schedule> Schedule::parse(std::string_view text, Dialect dialect) {
     Schedule out;
     std::uint64_t* const bits[] = {&out.minutes_, &out.hours_, &out.days_, &out.months_,
                                    &out.weekdays_};
-    for (std::size_t i = 0; i < words.size(); ++i) {
-        TRY(*bits[i], bits_of(fields()[i], words[i]));
-    }
     const bool cron_job = dialect == Dialect::kCronJob;
+    for (std::size_t i = 0; i < words.size(); ++i) {
+        TRY(*bits[i], bits_of(fields()[i], words[i], cron_job));
+    }
     if (has(out.weekdays_, 7)) {
         if (cron_job)
             return invalid_argument('"' + std::string(words[4]) +
@@ -130,8 +146,11 @@ Result<Schedule> Schedule::parse(std::string_view text, Dialect dialect) {
         out.weekdays_ |= 1;
     }
     const auto is_any = [&](std::string_view word) {
-        const bool star = word[0] == '*' || word[0] == '?';
-        return star && (!cron_job || word.find('/') == word.npos || word.ends_with("/1"));
+        if (!cron_job) return word[0] == '*' || word[0] == '?';
+        return std::ranges::any_of(parts_in(word), [](std::string_view part) {
+            const auto slash = part.find('/');
+            return is_star(part) && (slash == part.npos || number_in(part.substr(slash + 1)) == 1);
+        });
     };
     out.any_day_ = is_any(words[2]);
     out.any_weekday_ = is_any(words[4]);

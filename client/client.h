@@ -70,6 +70,15 @@ class WatchStream {
 
 enum class PatchType { kJson, kMerge, kStrategic };
 
+// A server-side apply that takes over conflicting fields.
+struct ForcedApply {
+    std::string namespace_name;
+    std::string name;
+    std::string subresource;
+    std::string manager;
+    std::string body;  // JSON. With a UID, it never creates the object
+};
+
 struct DeleteOptions {
     std::optional<std::int64_t> grace_period_seconds;
     std::string propagation_policy;  // "", "Orphan", "Background", "Foreground"
@@ -116,6 +125,7 @@ class Client {
     virtual base::Task<ObjectPtr> patch(const ResourceInfo& resource, std::string namespace_name,
                                         std::string name, PatchType type, std::string body,
                                         std::string subresource = {}) = 0;
+    virtual base::Task<ObjectPtr> apply(const ResourceInfo& resource, ForcedApply what) = 0;
     virtual base::Task<void> remove(const ResourceInfo& resource, std::string namespace_name,
                                     std::string name, DeleteOptions options) = 0;
     virtual base::Task<void> remove_all(const ResourceInfo& resource, std::string namespace_name,

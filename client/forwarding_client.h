@@ -76,6 +76,11 @@ class ForwardingClient : public api::Client {
         return real_->patch(r, std::move(ns), std::move(name), type, std::move(body),
                             std::move(subresource));
     }
+    base::Task<api::ObjectPtr> apply(const api::ResourceInfo& r, api::ForcedApply what) override {
+        if (auto no = refuse({"patch", r.plural, what.name, what.subresource}))
+            return fail<api::ObjectPtr>(std::move(*no));
+        return real_->apply(r, std::move(what));
+    }
     base::Task<void> remove(const api::ResourceInfo& r, std::string ns, std::string name,
                             api::DeleteOptions options) override {
         if (auto no = refuse({"delete", r.plural, name})) return fail<void>(std::move(*no));

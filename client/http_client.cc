@@ -443,6 +443,13 @@ class HttpClient final : public Client {
                       content_type);
     }
 
+    base::Task<ObjectPtr> apply(const ResourceInfo& r, ForcedApply what) override {
+        auto path = path_of(r, what.namespace_name, what.name, what.subresource);
+        if (path) *path += "?force=true&fieldManager=" + net::percent_encode(what.manager);
+        return object(shown_at(r, what.subresource), "PATCH", std::move(path), std::move(what.body),
+                      "application/apply-patch+yaml");
+    }
+
     base::Task<void> remove(const ResourceInfo& r, std::string ns, std::string name,
                             DeleteOptions o) override {
         std::string body = options_body(r, o);

@@ -16,6 +16,12 @@ base::Task<void> send_patch(std::shared_ptr<api::Client> client, const api::Reso
     co_return base::Status();
 }
 
+base::Task<void> send_apply(std::shared_ptr<api::Client> client, const api::ResourceInfo* resource,
+                            api::ForcedApply what) {
+    CO_TRY_VOID(co_await client->apply(*resource, std::move(what)));
+    co_return base::Status();
+}
+
 // In a merge patch, null removes the field.
 boost::json::value list_or_null(boost::json::array list) {
     if (list.empty()) return nullptr;
@@ -33,6 +39,20 @@ base::Task<void> patch_if_unchanged(std::shared_ptr<api::Client> client,
     metadata.get_object()["resourceVersion"] = meta.resourceversion();
     return send_patch(std::move(client), &resource, meta.namespace_(), meta.name(),
                       boost::json::serialize(patch), std::move(subresource));
+}
+
+base::Task<void> apply_if_unchanged(std::shared_ptr<api::Client> client,
+                                    const api::ResourceInfo& resource, const api::Message& object,
+                                    std::string manager, boost::json::object fields,
+                                    std::string subresource) {
+    const auto& meta = api::meta_of(object);
+    fields["apiVersion"] = resource.api_version();
+    fields["kind"] = resource.kind;
+    fields["metadata"] = {
+        {"name", meta.name()}, {"uid", meta.uid()}, {"resourceVersion", meta.resourceversion()}};
+    return send_apply(std::move(client), &resource,
+                      {meta.namespace_(), meta.name(), std::move(subresource), std::move(manager),
+                       boost::json::serialize(fields)});
 }
 
 base::Task<void> patch_owners_and_finalizers(std::shared_ptr<api::Client> client,

@@ -5,6 +5,7 @@
 #include <boost/json/object.hpp>
 #include <memory>
 #include <string>
+#include <string_view>
 
 #include "api/codec/json.h"
 #include "client/client.h"
@@ -37,5 +38,24 @@ base::Task<void> patch_conditions(std::shared_ptr<api::Client> client, const T& 
 base::Task<void> patch_with_labels(std::shared_ptr<api::Client> client,
                                    const api::ResourceInfo& resource, const api::Message& changed,
                                    boost::json::object patch);
+
+// Applies `fields` to `object` as `manager`, taking them over from other managers. Conflict if the
+// stored object is gone, or has another resourceVersion.
+base::Task<void> apply_if_unchanged(std::shared_ptr<api::Client> client,
+                                    const api::ResourceInfo& resource, const api::Message& object,
+                                    std::string manager, boost::json::object fields,
+                                    std::string subresource);
+
+// The same for the condition `type` of `changed`, in the status subresource.
+template <class T>
+base::Task<void> apply_condition(std::shared_ptr<api::Client> client, const T& changed,
+                                 std::string_view type, std::string manager) {
+    boost::json::object fields;
+    auto& conditions = fields["status"].emplace_object()["conditions"].emplace_array();
+    for (const auto& condition : changed.status().conditions())
+        if (condition.type() == type) conditions.push_back(api::to_value(condition));
+    return apply_if_unchanged(std::move(client), api::resource_of<T>(), changed, std::move(manager),
+                              std::move(fields), "status");
+}
 
 }  // namespace controllers

@@ -1,4 +1,5 @@
 #include "kinds/pem.h"
+#include "base/x509.h"
 
 #include <arpa/inet.h>
 #include <fmt/format.h>
@@ -72,24 +73,9 @@ std::string types_of(const std::vector<PemBlock>& blocks) {
 
 }  // namespace
 
-std::vector<PemBlock> pem_blocks(std::string_view text) {
-    std::vector<PemBlock> out;
-    const Bio bio(BIO_new_mem_buf(text.data(), static_cast<int>(text.size())));
-    char *name = nullptr, *header = nullptr;
-    unsigned char* data = nullptr;
-    long size = 0;
-    while (PEM_read_bio(bio.get(), &name, &header, &data, &size) == 1) {
-        const Bytes<char> type(name), headers(header);
-        const Bytes<unsigned char> bytes(data);
-        out.push_back({name, *header != '\0',
-                       std::string(reinterpret_cast<char*>(data), static_cast<std::size_t>(size))});
-    }
-    ERR_clear_error();
-    return out;
-}
-
 std::string bad_certificate(std::string_view bytes) {
-    return read_certificate(bytes) ? "" : "x509: malformed certificate";
+    const auto parsed = base::parse_x509(bytes);
+    return parsed ? "" : parsed.error().message;
 }
 
 std::string bad_signing_request(std::string_view bytes) {

@@ -6,16 +6,12 @@
 #include <string_view>
 #include <vector>
 
+#include "base/pem.h"
+
 namespace kinds {
 
-struct PemBlock {
-    std::string type;  // "CERTIFICATE"
-    bool has_headers = false;
-    std::string bytes;
-};
-
-// What is no block is passed over.
-std::vector<PemBlock> pem_blocks(std::string_view text);
+using base::pem_blocks;
+using base::PemBlock;
 
 // "" where the bytes are a certificate, or a request that its own key signed; else what is wrong.
 std::string bad_certificate(std::string_view bytes);

@@ -208,7 +208,8 @@ base::Result<std::string> certify(const KeyPair& ca, const CertificateSpec& spec
     if (spec.server) usage = "serverAuth";
     if (spec.client) usage += usage.empty() ? "clientAuth" : ",clientAuth";
     if (!usage.empty()) TRY_VOID(add_extension(cert.get(), issuer.get(), NID_ext_key_usage, usage));
-    TRY_VOID(add_extension(cert.get(), issuer.get(), NID_authority_key_identifier, "keyid"));
+    if (X509_get0_subject_key_id(issuer.get()) != nullptr)
+        TRY_VOID(add_extension(cert.get(), issuer.get(), NID_authority_key_identifier, "keyid"));
     TRY_VOID(add_alternative_names(cert.get(), spec, details));
     return sign(cert.get(), signer.get());
 }

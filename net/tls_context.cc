@@ -17,6 +17,9 @@
 #include "base/file.h"
 #include "base/log.h"
 #include "base/metrics.h"
+#include "base/pem.h"
+#include "base/x509.h"
+#include "net/chain_verifier.h"
 
 namespace net {
 namespace {
@@ -36,14 +39,15 @@ BioPtr reader(const std::string& pem) {
     return BioPtr(BIO_new_mem_buf(pem.data(), static_cast<int>(pem.size())));
 }
 
-// All certificates of a PEM text. The end of the text leaves an error in OpenSSL's queue.
-std::vector<CertPtr> all_certificates(const std::string& pem) {
+// The chain that this process presents. The peer judges it, so nothing is skipped.
+base::Result<std::vector<CertPtr>> own_chain(const PemSource& source, const std::string& pem) {
     std::vector<CertPtr> out;
     BioPtr bio = reader(pem);
     while (X509* cert = PEM_read_bio_X509(bio.get(), nullptr, nullptr, nullptr))
         out.emplace_back(cert);
-    ERR_clear_error();
-    return out;
+    ERR_clear_error();  // the end of the text leaves an error
+    if (!out.empty()) return out;
+    return base::invalid_argument(fmt::format("{}: no PEM certificate found", source_name(source)));
 }
 
 std::string day_of(std::int64_t seconds) {
@@ -80,10 +84,7 @@ base::Result<std::int64_t> use_certificate(SSL_CTX* ctx, const PemSource& cert_s
     const bool is_one_file = !key_source.file.empty() && key_source.file == cert_source.file;
     TRY(const std::string key_pem,
         is_one_file ? base::Result<std::string>(cert_pem) : load_pem(key_source));
-    std::vector<CertPtr> chain = all_certificates(cert_pem);
-    if (chain.empty())
-        return base::invalid_argument(
-            fmt::format("{}: no PEM certificate found", source_name(cert_source)));
+    TRY(const std::vector<CertPtr> chain, own_chain(cert_source, cert_pem));
     bool is_encrypted = false;
     KeyPtr key(
         PEM_read_bio_PrivateKey(reader(key_pem).get(), nullptr, no_passphrase, &is_encrypted));
@@ -114,11 +115,17 @@ base::Result<std::int64_t> use_certificate(SSL_CTX* ctx, const PemSource& cert_s
 base::Status use_ca(SSL_CTX* ctx, const PemSource& source, bool tell_clients,
                     X509_STORE* store = nullptr) {
     TRY(const std::string pem, load_pem(source));
-    const std::vector<CertPtr> list = all_certificates(pem);
-    if (list.empty())
+    const std::vector<base::X509Ptr> list = base::certificates_in(pem);
+    if (list.empty()) {
+        std::string cause;
+        for (const base::PemBlock& block : base::pem_blocks(pem))
+            if (block.type == "CERTIFICATE")
+                if (const auto parsed = base::parse_x509(block.bytes); !parsed)
+                    cause = ": " + parsed.error().message;
         return base::invalid_argument(
-            fmt::format("{}: no PEM certificate found", source_name(source)));
-    for (const CertPtr& cert : list) {
+            fmt::format("{}: no PEM certificate found{}", source_name(source), cause));
+    }
+    for (const base::X509Ptr& cert : list) {
         X509_STORE_add_cert(store ? store : SSL_CTX_get_cert_store(ctx), cert.get());
         if (tell_clients) SSL_CTX_add_client_CA(ctx, cert.get());
     }
@@ -224,7 +231,7 @@ base::Status TlsContext::load() {
     // No resumption: a session would outlive a change of the certificates and costs memory.
     SSL_CTX_set_session_cache_mode(ctx.get(), SSL_SESS_CACHE_OFF);
     SSL_CTX_set_num_tickets(ctx.get(), 0);
-    // An authority of the given file ends the chain, even when another one has signed it.
+    // For build_chain_once(): a CA of the given file ends the chain, whoever has signed it.
     X509_STORE_set_flags(SSL_CTX_get_cert_store(ctx.get()), X509_V_FLAG_PARTIAL_CHAIN);
     TRY_VOID(server_ ? load_server(ctx.get()) : load_client(ctx.get()));
     if (server_) build_chain_once(ctx.get());
@@ -260,7 +267,6 @@ base::Status TlsContext::load_server(SSL_CTX* ctx) {
     if (!server_tls_.front_proxy_ca.empty()) {
         decltype(front_proxy_cas_) store(X509_STORE_new());
         CHECK(store != nullptr);
-        X509_STORE_set_flags(store.get(), X509_V_FLAG_PARTIAL_CHAIN);
         TRY_VOID(use_ca(ctx, server_tls_.front_proxy_ca, true, store.get()));
         front_proxy_cas_ = std::move(store);
     }
@@ -315,6 +321,15 @@ static void trust_system_cas(SSL_CTX* ctx) {
     ERR_clear_error();
 }
 
+// Runs in a client's handshake, instead of OpenSSL's own check. TlsSession has set the host.
+static int verify_server(X509_STORE_CTX* chain, void*) {
+    const auto* ssl = static_cast<const SSL*>(
+        X509_STORE_CTX_get_ex_data(chain, SSL_get_ex_data_X509_STORE_CTX_idx()));
+    const ChainUse use{.host = *static_cast<const std::string*>(SSL_get_app_data(ssl)),
+                       .now_s = std::time(nullptr)};
+    return verify_certificate_chain(chain, use) ? 1 : 0;
+}
+
 base::Status TlsContext::load_client(SSL_CTX* ctx) {
     TRY_VOID(use_limits(ctx, client_tls_.limits));
     if (!client_tls_.ca.empty())
@@ -331,6 +346,7 @@ base::Status TlsContext::load_client(SSL_CTX* ctx) {
                      source_name(client_tls_.certificate));
     }
     SSL_CTX_set_verify(ctx, client_tls_.skip_verify ? SSL_VERIFY_NONE : SSL_VERIFY_PEER, nullptr);
+    SSL_CTX_set_cert_verify_callback(ctx, verify_server, nullptr);
     SSL_CTX_set_alpn_protos(ctx, reinterpret_cast<const unsigned char*>(alpn_wire_.data()),
                             static_cast<unsigned>(alpn_wire_.size()));
     return {};
@@ -377,7 +393,6 @@ std::optional<std::int64_t> TlsContext::trusted_until(X509* certificate, STACK_O
     const std::unique_ptr<X509_STORE_CTX, Free<X509_STORE_CTX_free>> chain(X509_STORE_CTX_new());
     const bool is_trusted = chain &&
                             X509_STORE_CTX_init(chain.get(), store, certificate, sent) == 1 &&
-                            X509_STORE_CTX_set_default(chain.get(), "ssl_client") == 1 &&
                             verify_chain(chain.get());
     ERR_clear_error();
     if (!is_trusted) return std::nullopt;
@@ -390,9 +405,8 @@ std::optional<std::int64_t> TlsContext::trusted_until(X509* certificate, STACK_O
 }
 
 bool TlsContext::verify_chain(X509_STORE_CTX* chain) const {
-    X509_VERIFY_PARAM_set_auth_level(X509_STORE_CTX_get0_param(chain),
-                                     SSL_CTX_get_security_level(context_));
-    return X509_verify_cert(chain) == 1 && admits(chain);
+    return verify_certificate_chain(chain, {.is_server = false, .now_s = std::time(nullptr)}) &&
+           admits(chain);
 }
 
 bool TlsContext::is_revoked(X509* certificate) const {

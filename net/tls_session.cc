@@ -36,6 +36,23 @@ bool is_ip_address(const std::string& host) {
            inet_pton(AF_INET6, host.c_str(), scratch) == 1;
 }
 
+// OpenSSL's text for a code of verify_certificate_chain(). Go's follows where users search for it.
+std::string cause_of_rejection(long code) {
+    const std::string text = fmt::format(" ({})", X509_verify_cert_error_string(code));
+    switch (code) {
+        case X509_V_ERR_UNABLE_TO_GET_ISSUER_CERT_LOCALLY:
+            return text + ": x509: certificate signed by unknown authority";
+        case X509_V_ERR_HOSTNAME_MISMATCH:
+            return text + ": the host is not among the certificate's subject alternative names";
+        case X509_V_ERR_INVALID_EXTENSION:
+            return " (a certificate has an invalid serial number, name, key or extension)";
+        case X509_V_ERR_CERT_REJECTED:
+            return " (an RSA key has over 8192 bits)";
+        default:
+            return text;
+    }
+}
+
 }  // namespace
 
 int no_passphrase(char*, int, int, void* asked) {
@@ -143,13 +160,9 @@ TlsSession::TlsSession(std::shared_ptr<TlsContext> context, const std::string& h
     }
     SSL_set_connect_state(ssl_);
     const ClientTls& options = context_->client_options();
-    const std::string& name = options.server_name.empty() ? host : options.server_name;
-    if (is_ip_address(name)) {
-        X509_VERIFY_PARAM_set1_ip_asc(SSL_get0_param(ssl_), name.c_str());
-    } else {
-        SSL_set1_host(ssl_, name.c_str());
-        SSL_set_tlsext_host_name(ssl_, name.c_str());
-    }
+    host_ = options.server_name.empty() ? host : options.server_name;
+    SSL_set_app_data(ssl_, &host_);
+    if (!is_ip_address(host_)) SSL_set_tlsext_host_name(ssl_, host_.c_str());
 }
 
 TlsSession::~TlsSession() {
@@ -180,13 +193,7 @@ base::Status TlsSession::feed(std::string_view bytes, std::string_view* plain, s
             if (why == SSL_ERROR_WANT_READ || why == SSL_ERROR_WANT_WRITE) return {};
             const long verify = SSL_get_verify_result(ssl_);
             base::Error error = tls_error("TLS handshake");
-            if (verify != X509_V_OK)
-                error.message += fmt::format(" ({})", X509_verify_cert_error_string(verify));
-            // Go's text, which users search for and clients match.
-            if (verify == X509_V_ERR_DEPTH_ZERO_SELF_SIGNED_CERT ||
-                verify == X509_V_ERR_SELF_SIGNED_CERT_IN_CHAIN ||
-                verify == X509_V_ERR_UNABLE_TO_GET_ISSUER_CERT_LOCALLY)
-                error.message += ": x509: certificate signed by unknown authority";
+            if (verify != X509_V_OK) error.message += cause_of_rejection(verify);
             return error;
         }
     }

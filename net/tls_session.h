@@ -143,7 +143,8 @@ class TlsSession {
     base::Status check_not_revoked();
 
     std::shared_ptr<TlsContext> context_;
-    SSL* ssl_ = nullptr;
+    SSL* ssl_ = nullptr;  // a client's has `host_` as its application data
+    std::string host_;
     std::string_view in_;
     std::string* out_ = nullptr;
     bool open_ = false;

@@ -1,4 +1,5 @@
 # schema: what a server knows of types: schemas and their rules, apply, conversion, OpenAPI.
+configure_file(input: 'pattern/unicode_table.inc.in', output: 'unicode_table.inc', configuration: {'TABLE': import('fs').read('pattern/unicode.tsv')})
 configure_file(input: 'openapi/tables.inc.in', output: 'openapi_tables.inc',
   configuration: {'KEYWORDS': import('fs').read('../api/facts/kube-openapi.tsv'), 'DESCRIPTIONS': import('fs').read('openapi/descriptions.txt')})
 sources = files(
@@ -15,7 +16,7 @@ sources = files(
   'structural/definition_schema.cc', 'structural/definition_spec.cc', 'structural/embedded.cc', 'structural/field_path.cc', 'structural/json_path.cc',
   'structural/lists.cc', 'structural/merge_type.cc', 'structural/node.cc', 'structural/numbers.cc', 'structural/openapi.cc', 'structural/prune.cc',
   'structural/rule_cost.cc', 'structural/rule_run.cc', 'structural/rules.cc', 'structural/scale.cc', 'structural/schema.cc', 'structural/structure.cc',
-  'structural/values.cc', 'openapi/annotate.cc')
+  'structural/values.cc', 'openapi/annotate.cc', 'pattern/alphabet.cc', 'pattern/char_set.cc', 'pattern/syntax.cc')
 schema_lib = static_library('schema', joined ? run_command(join, sources, check: true).stdout().strip().split('\n') : sources,
   cpp_pch: '../api/pch/objects_pch.h',
   dependencies: [api_dep, dep_re2, dep_openssl])

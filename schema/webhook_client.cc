@@ -1,50 +1,13 @@
 #include "schema/webhook_client.h"
 
 #include <fmt/format.h>
-#include <re2/re2.h>
-
-#include <algorithm>
 
 #include "api/field_errors.h"
 #include "api/names.h"
+#include "api/url.h"
 
 namespace api {
 namespace {
-
-struct Url {
-    std::string scheme, user, host, path, query, fragment;
-};
-
-// RFC 3986, appendix B, with the user apart; it matches any text.
-Url split_url(std::string_view text) {
-    static const re2::RE2 kParts(
-        R"((?s)(?:([a-zA-Z][-+.a-zA-Z0-9]*):)?(?://([^/?#]*@)?([^/?#]*))?([^?#]*)\??([^#]*)#?(.*))",
-        re2::RE2::Latin1);
-    Url out;
-    re2::RE2::FullMatch(std::string(text), kParts, &out.scheme, &out.user, &out.host, &out.path,
-                        &out.query, &out.fragment);
-    return out;
-}
-
-// Why Go's url.Parse cannot read it; "" when it can.
-std::string unreadable(std::string_view text, const Url& url) {
-    static const re2::RE2 kBadPort(R"((?:\]|^[^\[].*|^)(:[^:\]]*[^:\]0-9][^:\]]*)$)");
-    static const re2::RE2 kBadInHost(R"(([ \\^`{|}]))");
-    static const re2::RE2 kBadEscape(R"((%(?:.?$|[^[:xdigit:]].|.[^[:xdigit:]])))");
-    if (std::ranges::any_of(text, [](unsigned char c) { return c < ' ' || c == 0x7f; }))
-        return "net/url: invalid control character in URL";
-    if (text.starts_with(':')) return "missing protocol scheme";
-    if (url.scheme.empty() && url.path.find(':') < url.path.find('/'))
-        return "first path segment in URL cannot contain colon";
-    std::string part;
-    if (re2::RE2::PartialMatch(url.host, kBadPort, &part))
-        return fmt::format("invalid port {:?} after host", part);
-    if (re2::RE2::PartialMatch(url.host, kBadInHost, &part))
-        return fmt::format("invalid character {:?} in host name", part);
-    if (re2::RE2::PartialMatch(url.host + url.path, kBadEscape, &part))
-        return fmt::format("invalid URL escape {:?}", part);
-    return {};
-}
 
 void check_service_path(std::string_view path, const std::string& field,
                         std::vector<FieldError>* errors) {
@@ -72,20 +35,21 @@ void check_service_path(std::string_view path, const std::string& field,
 void check_webhook_url(std::string_view text, const std::string& field,
                        std::vector<FieldError>* errors) {
     const std::string form = "; desired format: https://host[/path]";
-    const Url url = split_url(text);
-    if (const auto why = unreadable(text, url); !why.empty())
+    const auto parsed = Url::parse(text);
+    if (!parsed)
         return errors->push_back(FieldError::required(
-            field, fmt::format("url must be a valid URL: parse {:?}: {}{}", text, why, form)));
+            field, fmt::format("url must be a valid URL: {}{}", parsed.error().message, form)));
+    const Url& url = *parsed;
     const auto invalid = [&](std::string_view value, std::string why) {
         errors->push_back(FieldError::invalid(field, value, std::move(why)));
     };
     if (url.scheme != "https") invalid(url.scheme, "'https' is the only allowed URL scheme" + form);
     if (url.host.empty()) invalid("", "host must be specified" + form);
-    if (!url.user.empty())
-        invalid(url.user.substr(0, url.user.size() - 1),
-                "user information is not permitted in the URL");
-    if (!url.fragment.empty()) invalid(url.fragment, "fragments are not permitted in the URL");
-    if (!url.query.empty()) invalid(url.query, "query parameters are not permitted in the URL");
+    if (url.user) invalid(*url.user, "user information is not permitted in the URL");
+    if (!url.escaped_fragment.empty())
+        invalid(url.fragment(), "fragments are not permitted in the URL");
+    if (url.query && !url.query->empty())
+        invalid(*url.query, "query parameters are not permitted in the URL");
 }
 
 void check_webhook_service(const WebhookService& service, const std::string& field,

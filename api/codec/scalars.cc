@@ -55,6 +55,9 @@ void append_rfc3339(std::string* out, Instant t, bool micros) {
 }
 
 base::Result<Instant> parse_rfc3339(std::string_view s, bool micros) {
+    // Go accepts an hour of one digit.
+    if (s.size() > 12 && s[12] == ':' && s[11] != ':')
+        if (auto padded = parse_rfc3339(std::string(s).insert(11, "0"), micros)) return padded;
     struct Part {
         std::size_t at;
         std::size_t width;
@@ -106,7 +109,7 @@ base::Result<Instant> parse_rfc3339(std::string_view s, bool micros) {
         if (at >= s.size() || (s[at] != '+' && s[at] != '-') || !digits(s, at + 1, 2, &hours) ||
             at + 3 >= s.size() || s[at + 3] != ':' || !digits(s, at + 4, 2, &minutes))
             return bad_time(s, micros, s.substr(at), "Z07:00");
-        if (hours > 24 || minutes > 59) return out_of_range("time zone offset hour");
+        if (hours > 24 || minutes > 60) return out_of_range("time zone offset hour");
         offset = (s[at] == '-' ? -1 : 1) * (hours * 3600 + minutes * 60);
         at += 6;
     }

@@ -16,6 +16,7 @@
 #include "api/codec/yaml_scalar.h"
 #include "base/bytes.h"
 #include "base/planted_cluster.h"
+#include "api/codec/underscores.h"
 
 namespace api {
 namespace {
@@ -103,6 +104,10 @@ json::value plain_scalar(const std::string& s) {
     if ((c >= '0' && c <= '9') || c == '-' || c == '+' || c == '.') {
         std::string digits = s;
         std::erase(digits, '_');
+        // After a leading dot, an underscore counts only between digits.
+        if (c == '.' && !codec::has_only_inner_underscores(s)) return json::value(s);
+        if (digits.starts_with("0b-") || digits.starts_with("0b+"))
+            std::rotate(digits.begin(), digits.begin() + 2, digits.begin() + 3);
         if (c != '.' && integer(digits, &out)) return out;
         if (real(digits, &out)) return out;
     }
@@ -122,7 +127,16 @@ json::value scalar(std::string_view tag, bool plain, const std::string& s) {
     if (tag.empty()) return plain ? plain_scalar(s) : json::value(s);
     const bool resolved = tag.starts_with(kTypes) &&
                           one_of(tag.substr(kTypes.size()), {"bool", "int", "float", "null"});
-    return resolved ? plain_scalar(s) : json::value(s);
+    if (!resolved) return json::value(s);
+    json::value out = plain_scalar(s);
+    const std::string_view wanted = tag.substr(kTypes.size());
+    const std::string_view found = out.is_string()   ? "str"
+                                   : out.is_null()   ? "null"
+                                   : out.is_bool()   ? "bool"
+                                   : out.is_double() ? "float" : "int";
+    if (found != wanted && (found != "int" || wanted != "float"))
+        throw Refused{fmt::format("yaml: cannot decode !!{} `{:.100}` as a !!{}", found, s, wanted)};
+    return out;
 }
 
 std::string key_text(const json::value& key) {

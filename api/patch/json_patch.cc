@@ -41,9 +41,10 @@ base::Result<Tokens> pointer(std::string_view text) {
     if (text.empty()) return out;
     if (std::ranges::count(text, '/') > kMaxJsonDepth)
         return no_patch(fmt::format("a path exceeded max depth of {}", kMaxJsonDepth));
-    if (text[0] != '/')
-        return no_patch(fmt::format("the path \"{}\" does not begin with '/'", text));
-    text.remove_prefix(1);
+    // Upstream ignores what precedes the first slash.
+    if (text.find('/') == std::string_view::npos)
+        return does_not_apply(fmt::format("the path \"{}\" does not begin with '/'", text));
+    text.remove_prefix(text.find('/') + 1);
     for (;;) {
         const auto slash = text.find('/');
         const auto part = text.substr(0, slash);
@@ -63,14 +64,14 @@ base::Result<Tokens> pointer(std::string_view text) {
     }
 }
 
-// A position in an array; negative ones count from its end, as upstream's do. `size` itself is the
-// place behind the last.
-std::optional<std::size_t> position(const std::string& token, std::size_t size) {
+// One of `size` positions; negative ones count from the end, as upstream's do.
+std::optional<std::size_t> position(std::string_view token, std::size_t size) {
+    if (token.starts_with('+') && !token.starts_with("+-")) token.remove_prefix(1);
     std::int64_t v = 0;
     const auto [end, ec] = std::from_chars(token.data(), token.data() + token.size(), v);
     if (token.empty() || ec != std::errc() || end != token.data() + token.size()) return {};
     if (v < 0) v += static_cast<std::int64_t>(size);
-    if (v < 0 || static_cast<std::size_t>(v) > size) return {};
+    if (v < 0 || static_cast<std::size_t>(v) >= size) return {};
     return static_cast<std::size_t>(v);
 }
 
@@ -78,7 +79,7 @@ json::value* child(json::value* v, const std::string& token) {
     if (auto* object = v->if_object()) return object->if_contains(token);
     if (auto* array = v->if_array()) {
         const auto at = position(token, array->size());
-        return at && *at < array->size() ? &(*array)[*at] : nullptr;
+        return at ? &(*array)[*at] : nullptr;
     }
     return nullptr;
 }
@@ -98,6 +99,11 @@ class JsonPatcher {
         for (std::size_t i = 0; i < depth && at != nullptr; ++i)
             at = child(at, path[i]);
         return at;
+    }
+    // For a path that leads to no value: whether it ends in an object.
+    bool lacks_member(const Tokens& path) {
+        const json::value* parent = find(path, path.size() - 1);
+        return parent != nullptr && parent->is_object();
     }
     base::Status add(const Tokens& path, json::value value);
     base::Status remove(const Tokens& path);
@@ -124,11 +130,7 @@ class JsonPatcher {
 };
 
 base::Status JsonPatcher::add(const Tokens& path, json::value value) {
-    if (path.empty()) {
-        document_ = std::move(value);
-        return {};
-    }
-    json::value* parent = find(path, path.size() - 1);
+    json::value* parent = path.empty() ? nullptr : find(path, path.size() - 1);
     if (parent == nullptr) return missing("add", path);
     if (auto* object = parent->if_object()) {
         object->insert_or_assign(path.back(), std::move(value));
@@ -136,7 +138,7 @@ base::Status JsonPatcher::add(const Tokens& path, json::value value) {
     }
     auto* array = parent->if_array();
     if (array == nullptr) return missing("add", path);
-    const auto at = path.back() == "-" ? array->size() : position(path.back(), array->size());
+    const auto at = path.back() == "-" ? array->size() : position(path.back(), array->size() + 1);
     if (!at) return missing("add", path);
     TRY_VOID(shift(array->size() - *at));
     array->insert(array->begin() + static_cast<std::ptrdiff_t>(*at), std::move(value));
@@ -164,13 +166,16 @@ base::Status JsonPatcher::replace(const Tokens& path, json::value value) {
     if (at == nullptr && parent != nullptr && parent->is_object())
         at = &parent->get_object()[path.back()];
     if (at == nullptr) return missing("replace", path);
+    if (path.empty() && !value.is_structured())
+        return does_not_apply("replace operation value must be object or array");
     *at = std::move(value);
     return {};
 }
 
 base::Status JsonPatcher::test(const Tokens& path, const json::value& value) {
     const json::value* at = find(path, path.size());
-    // What is not there is null.
+    // A member that its object lacks is null.
+    if (at == nullptr && !lacks_member(path)) return missing("test", path);
     const bool same = at == nullptr ? value.is_null() : *at == value;
     if (same) return {};
     test_failed_ = true;
@@ -179,36 +184,33 @@ base::Status JsonPatcher::test(const Tokens& path, const json::value& value) {
 }
 
 base::Status JsonPatcher::apply(const json::value& operation) {
-    const auto* o = operation.if_object();
-    if (o == nullptr) return no_patch("an operation is not an object");
-    const auto text = [&](std::string_view key) -> base::Result<std::string> {
-        const auto* v = o->if_contains(key);
-        if (v == nullptr || !v->is_string())
-            return no_patch(fmt::format("an operation has no \"{}\"", key));
-        return std::string(v->get_string());
+    const auto member = [&](std::string_view key) -> const json::value& {
+        static const json::value kNull;
+        const auto* v = operation.is_object() ? operation.get_object().if_contains(key) : nullptr;
+        return v != nullptr ? *v : kNull;
     };
-    TRY(const std::string op, text("op"));
-    TRY(const std::string path_text, text("path"));
-    TRY(const Tokens path, pointer(path_text));
-    const auto* value = o->if_contains("value");
+    const std::string_view op = member("op").is_string() ? member("op").get_string().subview() : "unknown";
+    if (op != "add" && op != "remove" && op != "replace" && op != "test" && op != "move" &&
+        op != "copy")
+        return does_not_apply(fmt::format("Unexpected kind: {}", op));
+    const auto tokens = [&](std::string_view key) -> base::Result<Tokens> {
+        if (member(key).is_string()) return pointer(member(key).get_string());
+        return does_not_apply(fmt::format("{} operation failed to decode {}", op, key));
+    };
+    TRY(const Tokens path, tokens("path"));
+    // Go's `omitempty` drops a null value.
+    const json::value& value = member("value");
     if (op == "remove") return remove(path);
-    if (op == "add" || op == "replace" || op == "test") {
-        if (value == nullptr && op != "test")
-            return no_patch(fmt::format("the operation \"{}\" has no value", op));
-        if (op != "test") TRY_VOID(draw(path, *value));
-        if (op == "add") return add(path, *value);
-        if (op == "replace") return replace(path, *value);
-        return test(path, value == nullptr ? json::value() : *value);
+    if (op == "test") return test(path, value);
+    if (op == "add" || op == "replace") {
+        TRY_VOID(draw(path, value));
+        return op == "add" ? add(path, value) : replace(path, value);
     }
-    if (op != "move" && op != "copy") return no_patch(fmt::format("Unexpected kind: {}", op));
-    TRY(const std::string from_text, text("from"));
-    TRY(const Tokens from, pointer(from_text));
+    TRY(const Tokens from, tokens("from"));
+    if (from.empty()) return missing(op, from);
     json::value* source = find(from, from.size());
-    if (source == nullptr && op == "copy" && !from.empty()) {
-        // To upstream a member that is not there is null.
-        const json::value* parent = find(from, from.size() - 1);
-        if (parent != nullptr && parent->is_object()) return add(path, nullptr);
-    }
+    // To upstream a member that is not there is null.
+    if (source == nullptr && op == "copy" && lacks_member(from)) return add(path, nullptr);
     if (source == nullptr) return missing(op, from);
     if (op == "copy" || (path.size() > from.size() && !PLANTED("move-depth-uncounted")))
         TRY_VOID(draw(path, *source));
@@ -218,18 +220,40 @@ base::Status JsonPatcher::apply(const json::value& operation) {
     return add(path, std::move(moved));
 }
 
+void drop_null_members(json::value* value) {
+    if (auto* array = value->if_array())
+        for (auto& element : *array)
+            drop_null_members(&element);
+    auto* object = value->if_object();
+    if (object == nullptr) return;
+    for (auto member = object->begin(); member != object->end();) {
+        drop_null_members(&member->value());
+        member = member->value().is_null() ? object->erase(member) : member + 1;
+    }
+}
+
 }  // namespace
+
+base::Result<std::size_t> check_json_patch(const json::value& patch) {
+    // That is how Go writes a slice without elements.
+    if (patch.is_null()) return std::size_t{0};
+    if (!patch.is_array()) return no_patch("a JSON patch must be an array of operations");
+    for (const auto& operation : patch.get_array())
+        if (!operation.is_object() && !operation.is_null())
+            return no_patch("an operation is not an object");
+    return patch.get_array().size();
+}
 
 base::Result<json::value> json_patch(const json::value& document, const json::value& patch,
                                      OnFailedTest on_failed_test, Budget budget) {
-    const auto* operations = patch.if_array();
-    if (operations == nullptr) return no_patch("a JSON patch must be an array of operations");
-    if (operations->size() > kMaxOperations)
+    TRY(const std::size_t operations, check_json_patch(patch));
+    if (operations == 0) return document;
+    if (operations > kMaxOperations)
         return request_entity_too_large(
             fmt::format("The allowed maximum operations in a JSON patch is {}, got {}",
-                        kMaxOperations, operations->size()));
+                        kMaxOperations, operations));
     JsonPatcher patcher(document, budget);
-    for (const auto& operation : *operations) {
+    for (const auto& operation : patch.get_array()) {
         const auto applied = patcher.apply(operation);
         if (applied) continue;
         if (patcher.test_failed() && on_failed_test == OnFailedTest::kKeepDocument) return document;
@@ -240,7 +264,11 @@ base::Result<json::value> json_patch(const json::value& document, const json::va
 
 json::value merge_patch(json::value document, const json::value& patch) {
     const auto* changes = patch.if_object();
-    if (changes == nullptr) return patch;
+    if (changes == nullptr) {
+        json::value replacement = patch;
+        if (!document.is_object()) drop_null_members(&replacement);
+        return replacement;
+    }
     json::object& out = document.is_object() ? document.get_object() : document.emplace_object();
     for (const auto& [key, change] : *changes) {
         if (change.is_null()) {

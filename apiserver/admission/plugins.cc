@@ -15,6 +15,8 @@
 #include "api/status.h"
 #include "apiserver/admission/admission.h"
 #include "apiserver/admission/plugin.h"
+#include "api/util.h"
+#include "api/v1.h"
 
 namespace apiserver {
 
@@ -35,12 +37,20 @@ const google::protobuf::Descriptor* of() {
 bool is_terminating(const Admitting& w) {
     return w.write.old && api::meta_of(*w.write.old).has_deletiontimestamp();
 }
+// A PVC that is older than a LimitRange can still be labeled, bound and annotated.
+bool keeps_claim_size(const Admitting& w) {
+    using Claim = api::core::PersistentVolumeClaim;
+    return w.write.old && w.subject().GetDescriptor() == Claim::descriptor() &&
+           api::same(api::as<Claim>(w.subject()).spec().resources(),
+                     api::as<Claim>(*w.write.old).spec().resources());
+}
 base::Status limit_defaults(const Admitting& w) {
     if (!is_terminating(w)) set_limit_defaults(w.caches(), w.write.object.get());
     return {};
 }
 base::Status limits(const Admitting& w) {
-    return is_terminating(w) ? base::Status() : check_limits(w.caches(), w.resource, w.subject());
+    if (is_terminating(w) || keeps_claim_size(w)) return {};
+    return check_limits(w.caches(), w.resource, w.subject());
 }
 base::Task<void> account(Admitting w) {
     return admit_service_account(w.caches(), w.write.object, w.registry.admission().mount_tokens);

@@ -11,6 +11,7 @@
 #include "apiserver/admission/changed.h"
 #include "kinds/kind_rules.h"
 #include "schema/conversion/conversion.h"
+#include "api/patch/patch.h"
 
 namespace apiserver {
 
@@ -158,7 +159,12 @@ base::Result<Verdict> read_review(std::string_view answer, const Webhook& webhoo
         return out;
     }
     if (response.patch().empty() || !webhook.is_mutating) return out;
-    TRY(out.patch, api::parse_json(response.patch(), api::response_budget()));
+    TRY(auto patch, api::parse_json(response.patch(), api::response_budget()));
+    if (const auto operations = api::check_json_patch(patch); !operations)
+        return base::internal_error("received undecodable patch in webhook response: " +
+                                    operations.error().message);
+    else if (*operations > 0)
+        out.patch = std::move(patch);
     return out;
 }
 

@@ -6,6 +6,7 @@
 
 #include "apiserver/admission/service_address.h"
 #include "apiserver/admission/webhook_failure.h"
+#include "api/url.h"
 
 namespace apiserver {
 
@@ -48,9 +49,10 @@ base::Result<WebhookCalls::Target> WebhookCalls::find(const WebhookServer& serve
     Target out;
     if (!server.url.empty()) {
         out.url = server.url;
-        const auto slash = out.url.find('/', out.url.find("://") + 3);
-        TRY(out.endpoint, net::Endpoint::parse(out.url.substr(0, slash)));
-        out.path = slash == std::string::npos ? "/" : with_single_slashes(out.url.substr(slash));
+        TRY(const api::Url url, api::Url::parse(server.url));
+        TRY(out.endpoint, net::Endpoint::parse(url.scheme + "://" + url.host));
+        out.path = with_single_slashes("/" + url.escaped_path);
+        if (url.query && !url.query->empty()) out.path += "?" + *url.query;
         out.user = credentials_for(server.users, out.endpoint);
         return out;
     }
@@ -113,8 +115,8 @@ base::Task<std::string> WebhookCalls::post(WebhookServer server, std::string bod
             fmt::format("Post \"{}{}\": {}", target.url, query,
                         late ? "context deadline exceeded" : answer.error().message));
     }
-    constexpr int kOk = 200;
-    if (answer->status != kOk)
+    // As client-go, which calls webhooks upstream.
+    if (answer->status < 200 || answer->status > 206)
         co_return base::Error(
             base::Code::kInternal,
             fmt::format("the webhook returned HTTP {}: {:.2048}", answer->status, answer->text()),

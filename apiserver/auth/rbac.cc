@@ -197,6 +197,28 @@ class Rights {
     std::map<std::string, std::vector<std::string>> by_object_;
 };
 
+// Whether `own` alone allows all that `rule` does. It compares list by list, so its cost is the sum
+// of the lengths of `rule`'s lists, and not their product.
+bool covers(const rbac::PolicyRule& own, const rbac::PolicyRule& rule) {
+    const auto has_verb = [&](const auto& verb) { return has_or_star(own.verbs(), verb); };
+    const auto has_path = [&](const auto& path) { return path_matches(own, path); };
+    const auto has_group = [&](const auto& group) { return has_or_star(own.apigroups(), group); };
+    const auto has_name = [&](const auto& name) { return has(own.resourcenames(), name); };
+    const auto has_resource = [&](const std::string& resource) {
+        AccessRequest request;
+        const auto slash = resource.find('/');
+        request.resource = resource.substr(0, slash);
+        request.subresource = slash == std::string::npos ? "" : resource.substr(slash + 1);
+        return resource_matches(own, request);
+    };
+    return std::ranges::all_of(rule.verbs(), has_verb) &&
+           std::ranges::all_of(rule.nonresourceurls(), has_path) &&
+           std::ranges::all_of(rule.apigroups(), has_group) &&
+           std::ranges::all_of(rule.resources(), has_resource) &&
+           (own.resourcenames().empty() ||
+            (!rule.resourcenames().empty() && std::ranges::all_of(rule.resourcenames(), has_name)));
+}
+
 // What `rules` allow and `held` roles do not, a line each; "" when there is nothing.
 std::string not_held(const std::vector<api::ObjectPtr>& held, const Rules& rules) {
     // A rule without resourceNames is covered only by another one without them.
@@ -209,8 +231,17 @@ std::string not_held(const std::vector<api::ObjectPtr>& held, const Rules& rules
         });
     };
     std::size_t combinations = 0;
+    std::size_t compared = 0;  // by covers()
     Rights missing;
     for (const auto& rule : rules) {
+        const auto entries = static_cast<std::size_t>(
+            std::max({rule.verbs_size(), rule.nonresourceurls_size(), rule.apigroups_size(),
+                      rule.resources_size(), rule.resourcenames_size()}));
+        const auto has_it_whole = [&](const auto& role) {
+            return std::ranges::any_of(rules_of(*role), [&](const auto& own) { return covers(own, rule); });
+        };
+        compared += entries;
+        if (compared <= kMaxCombinations && std::ranges::any_of(held, has_it_whole)) continue;
         const bool all = for_each_request(rule, [&](const AccessRequest& request) {
             if (++combinations > kMaxCombinations) return false;
             if (!holds(request, rule.resourcenames().empty())) missing.add(request);

@@ -99,12 +99,18 @@ json::string text(std::string_view s) {
     return json::string(s.data(), s.size());
 }
 
+json::array verbs_of(const api::ResourceInfo& r) {
+    if (r.custom != nullptr && api::has_condition(r.custom->definition(), "Terminating"))
+        return {"delete", "deletecollection", "get", "list", "watch"};
+    return strings(r.verbs);
+}
+
 json::object api_resource(const api::ResourceInfo& r) {
     json::object out{{"name", text(r.plural)},
                      {"singularName", text(r.singular)},
                      {"namespaced", r.namespaced},
                      {"kind", text(r.kind)}};
-    out["verbs"] = strings(r.verbs);
+    out["verbs"] = verbs_of(r);
     if (!r.short_names.empty()) out["shortNames"] = strings(r.short_names);
     if (!r.categories.empty()) out["categories"] = strings(r.categories);
     if (const auto hash = api::storage_version_of(r).hash; !hash.empty())
@@ -167,7 +173,7 @@ json::object aggregated_resource(const api::ResourceInfo& r) {
                      {"responseKind", response_kind(r.api_version(), r.kind)},
                      {"scope", r.namespaced ? "Namespaced" : "Cluster"},
                      {"singularResource", text(r.singular)},
-                     {"verbs", strings(r.verbs)}};
+                     {"verbs", verbs_of(r)}};
     if (!r.short_names.empty()) out["shortNames"] = strings(r.short_names);
     if (!r.categories.empty()) out["categories"] = strings(r.categories);
     json::array subresources;

@@ -21,6 +21,7 @@
 #include "apiserver/registry/field_managers.h"
 #include "base/clock.h"
 #include "schema/custom_resource.h"
+#include "base/bytes.h"
 
 namespace apiserver {
 
@@ -178,10 +179,13 @@ namespace {
 
 base::Status check_kind(const api::TypeMeta& got, const api::TypeMeta& expected) {
     if (got.kind.empty() && got.api_version.empty()) return {};
-    if (!got.kind.empty() && got.kind != expected.kind)
+    if (!got.kind.empty() && got.kind != expected.kind) {
+        const std::string& version = got.api_version.empty() ? expected.api_version : got.api_version;
         return api::bad_request(fmt::format(
-            "the kind of the object in the body ({}) does not match the kind of the URL ({})",
-            got.kind, expected.kind));
+            "{0} in version \"{1}\" cannot be handled as a {2}: the kind of the object in the body "
+            "({0}) does not match the kind of the URL ({2})",
+            got.kind, version.substr(version.find('/') + 1), expected.kind));
+    }
     if (!got.api_version.empty() && !expected.api_version.empty() &&
         got.api_version != expected.api_version &&
         !(got.api_version == "/v1" && expected.api_version == "v1"))
@@ -191,19 +195,26 @@ base::Status check_kind(const api::TypeMeta& got, const api::TypeMeta& expected)
     return {};
 }
 
+// For a body that does not even tell its kind.
+base::Error unrecognized(const api::TypeMeta& expected, std::string_view why, std::string_view body) {
+    constexpr std::size_t kShown = 30;
+    const std::string_view front = body.substr(0, kShown);
+    const std::string shown = body.empty()            ? "<empty>"
+                              : body.starts_with('{') ? std::string(front)
+                                                      : base::hex_encode(front);
+    return api::bad_request(
+        fmt::format("the object provided is unrecognized (must be of type {}): {} ({}{})",
+                    expected.kind, why, shown, body.size() > kShown ? " ..." : ""));
+}
+
 // Of what a definition describes nothing is known but what the object itself says.
 base::Status check_custom_kind(const api::TypeMeta& got, const api::TypeMeta& expected,
                                const api::Message& object, std::string_view body) {
-    constexpr std::size_t kShown = 30;
     const char* missing = got.kind.empty()          ? "Kind"
                           : got.api_version.empty() ? "apiVersion"
                                                     : nullptr;
     if (missing != nullptr)
-        return api::bad_request(
-            fmt::format("the object provided is unrecognized (must be of type {}): Object '{}' is "
-                        "missing in '{}' ({}{})",
-                        expected.kind, missing, body, body.substr(0, kShown),
-                        body.size() > kShown ? " ..." : ""));
+        return unrecognized(expected, fmt::format("Object '{}' is missing in '{}'", missing, body), body);
     if (got.api_version != expected.api_version) return check_kind(got, expected);
     if (got.kind == expected.kind) return {};
     return api::invalid(got, api::meta_of(object).name(),
@@ -266,7 +277,12 @@ base::Result<DecodedBody> decode_body(RequestContext& context, std::string_view 
     api::TypeMeta type;
     auto decoded = api::from_json(body, out.object.get(), &type, &problems, &budget);
     TRY_VOID(hold_decoded(context, budget));
-    if (!decoded) return not_handled(expected, decoded.error().message);
+    if (!decoded) {
+        const std::string& why = decoded.error().message;
+        if (!why.starts_with("invalid character") && !why.starts_with("unexpected end"))
+            return not_handled(expected, why);
+        return unrecognized(expected, "couldn't get version/kind; json parse error: " + why, body);
+    }
     TRY_VOID(custom ? check_custom_kind(type, expected, *out.object, body)
                     : check_kind(type, expected));
     // Upstream sorts the keys of YAML, and reports a custom resource's duplicates first.

@@ -246,9 +246,8 @@ base::Task<void> handle_update(Worker& server, std::shared_ptr<RequestContext> c
     allow_for_stored(server, *context);
     CO_TRY(std::string body, co_await read_write(context));
     CO_TRY(auto wanted, decode_replacement(*context, body));
-    const bool may_create = kinds::rules_of(resource).facts().create_on_update &&
-                            info.subresource.empty() &&
-                            api::meta_of(*wanted).resourceversion().empty();
+    const bool may_create =
+        kinds::rules_of(resource).facts().create_on_update && info.subresource.empty();
     // The first attempt takes the object. Retries are rare, and decode the body again.
     Registry::Transform replace =
         [&](const api::Message& current) -> base::Result<std::unique_ptr<api::Message>> {
@@ -269,6 +268,10 @@ base::Task<void> handle_update(Worker& server, std::shared_ptr<RequestContext> c
     if (!updated && updated.error().code == base::Code::kNotFound && may_create) {
         CO_TRY_VOID(co_await authorize_creation(server, *context));
         CO_TRY(wanted, decode_replacement(*context, body));
+        // The manifest may come from another cluster. With a UID, it means an object that is gone.
+        auto* m = api::mutable_meta(wanted.get());
+        if (!m->resourceversion().empty() && !m->uid().empty()) co_return updated.error();
+        m->clear_resourceversion();
         WriteContext write = response.write_context();
         CO_TRY(write.empty_lists, kinds::owned_empty_lists(resource, body, *wanted));
         CO_TRY(auto created, co_await server.registry().create(

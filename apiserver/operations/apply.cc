@@ -46,6 +46,8 @@ base::Task<api::ObjectPtr> create(Registry& registry, Request request, WriteCont
         co_return api::conflict(request->resource->qualified(), request->name,
                                 "uid mismatch: the provided object specified uid " + uid +
                                     ", and no existing object was found");
+    // A manifest may have been exported from another cluster.
+    api::mutable_meta(object.get())->clear_resourceversion();
     co_return co_await registry.create(*request->resource, request->namespace_name,
                                        std::move(object), std::move(context));
 }

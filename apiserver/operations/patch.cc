@@ -69,6 +69,21 @@ base::Error no_object(const boost::json::value& patched, std::string_view why) {
         {api::FieldError::invalid("patch", api::json_text(patched), std::string(why))});
 }
 
+// Upstream converts the result of a strategic merge without JSON, and so has other words for a
+// value in the place of a map or a list. Ours follow, because they name the field.
+std::string as_strategic_fault(const std::string& why) {
+    constexpr std::string_view kPrefix = "json: cannot unmarshal ";
+    const bool is_map = base::contains(why, " of type map[");
+    if (!why.starts_with(kPrefix) || (!is_map && !base::contains(why, " of type []"))) return why;
+    const auto found = why.substr(kPrefix.size(), why.find(' ', kPrefix.size()) - kPrefix.size());
+    return fmt::format("cannot restore {} from {}: {}", is_map ? "map" : "slice",
+                       found == "number"   ? "int64"
+                       : found == "array"  ? "slice"
+                       : found == "object" ? "map"
+                                           : found,
+                       why);
+}
+
 // What custom objects are, they say themselves.
 base::Status check_type(const api::TypeMeta& got, const api::TypeMeta& type,
                         const boost::json::value& patched, const api::meta::ObjectMeta& m,
@@ -123,7 +138,10 @@ base::Result<std::unique_ptr<api::Message>> apply_patch(
     api::TypeMeta got;
     auto decoded = api::from_json(api::json_text(patched), out.get(), &got, problems, &budget);
     if (budget.exceeded()) return budget.error();
-    if (!decoded) return no_object(patched, decoded.error().message);
+    if (!decoded)
+        return no_object(patched, patch_type == api::PatchType::kStrategic
+                                      ? as_strategic_fault(decoded.error().message)
+                                      : decoded.error().message);
     if (out->GetDescriptor()->full_name() == api::kCustomObject)
         TRY_VOID(check_type(got, type, patched, api::meta_of(*out), api::meta_of(current).name()));
     TRY_VOID(kinds::resolve_empty_lists(patched, current, out.get()));

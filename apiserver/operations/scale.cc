@@ -43,6 +43,8 @@ Registry::Transform scaled(const ScaleOf& of, ScaleChange change) {
         TRY_VOID(check(wanted, of));
         auto out = api::clone(current);
         TRY_VOID(rules.set_replicas(*of.resource, out.get(), wanted.spec().replicas()));
+        // A CRD's schema may lack the field.
+        TRY_VOID(rules.read(*of.resource, out.get(), nullptr, api::structural::Nulls::kKeep));
         auto* m = api::mutable_meta(out.get());
         m->clear_resourceversion();
         if (!wanted.metadata().resourceversion().empty())
@@ -64,7 +66,11 @@ base::Task<Scale> change_scale(Registry& registry, ScaleOf of, ScaleChange chang
     CO_TRY(const auto updated,
            co_await registry.update(*of.resource, of.namespace_name, of.name, "scale",
                                     scaled(of, std::move(change)), std::move(context)));
-    co_return kinds::rules_of(*of.resource).scale(*of.resource, *updated);
+    if (auto scale = kinds::rules_of(*of.resource).scale(*of.resource, *updated)) co_return scale;
+    // As upstream, a field that was pruned reads as zero here.
+    CO_TRY(Scale pruned, scale_to_change(*of.resource, *updated));
+    pruned.mutable_spec()->clear_replicas();
+    co_return pruned;
 }
 
 }  // namespace apiserver

@@ -6,6 +6,7 @@
 #include "api/selector.h"
 #include "api/status.h"
 #include "api/util.h"
+#include "controllers/patches.h"
 
 namespace controllers {
 namespace {
@@ -42,10 +43,13 @@ class Aggregation final : public api::Controller {
         if (std::equal(rules.begin(), rules.end(), role->rules().begin(), role->rules().end(),
                        [](const auto& a, const auto& b) { return api::same(a, b); }))
             co_return base::Status();
-        auto next = api::copy(*role);
-        *next->mutable_rules() = std::move(rules);
-        CO_TRY_VOID(co_await client_->update<ClusterRole>(std::move(next)));
-        co_return base::Status();
+        boost::json::object fields;
+        auto& list = fields["rules"].emplace_array();
+        for (const auto& rule : rules)
+            list.push_back(api::to_value(rule));
+        co_return co_await apply_if_unchanged(client_, api::resource_of<ClusterRole>(), *role,
+                                              "clusterrole-aggregation-controller",
+                                              std::move(fields), "");
     }
 
     std::shared_ptr<api::Client> client_;

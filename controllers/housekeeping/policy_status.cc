@@ -3,6 +3,7 @@
 #include "api/proto/admissionregistration_v1.pb.h"
 #include "controllers/custom_resources.h"
 #include "kinds/policy_types.h"
+#include "controllers/patches.h"
 
 namespace controllers {
 namespace {
@@ -25,15 +26,21 @@ class PolicyStatus final : public api::Controller {
         if (policy == nullptr ||
             policy->status().observedgeneration() >= policy->metadata().generation())
             co_return base::Status();
-        auto next = api::copy(*policy);
-        *next->mutable_status()->mutable_typechecking() =
+        const auto checking =
             kinds::check_types(*policy, [this](auto group, auto version, auto plural) {
                 const auto* built_in = api::find_resource(group, version, plural);
                 return built_in != nullptr ? built_in : custom_.find(group, version, plural);
             });
-        next->mutable_status()->set_observedgeneration(policy->metadata().generation());
-        CO_TRY_VOID(co_await client_->update_status<Policy>(std::move(next)));
-        co_return base::Status();
+        // An empty list is sent too, to replace the warnings that another manager has written.
+        boost::json::object fields;
+        auto& status = fields["status"].emplace_object();
+        status["observedGeneration"] = policy->metadata().generation();
+        auto& warnings = status["typeChecking"].emplace_object()["expressionWarnings"].emplace_array();
+        for (const auto& warning : checking.expressionwarnings())
+            warnings.push_back(api::to_value(warning));
+        co_return co_await apply_if_unchanged(client_, api::resource_of<Policy>(), *policy,
+                                              "validatingadmissionpolicy-status", std::move(fields),
+                                              "status");
     }
 
     std::shared_ptr<api::Client> client_;

@@ -5,6 +5,7 @@
 #include "api/conditions.h"
 #include "api/util.h"
 #include "kinds/addresses.h"
+#include "controllers/patches.h"
 
 namespace controllers {
 namespace {
@@ -68,8 +69,7 @@ class ServiceRanges final : public api::Controller {
         if (!api::set_condition(next->mutable_status()->mutable_conditions(), "Ready", status,
                                 reason, message, api::wall_now()))
             co_return base::Status();
-        CO_TRY_VOID(co_await client_->update_status<ServiceRange>(std::move(next)));
-        co_return base::Status();
+        co_return co_await apply_condition(client_, *next, "Ready", "service-cidr-controller");
     }
 
     base::Task<void> end(api::Ptr<ServiceRange> range) {

@@ -261,7 +261,7 @@ class DeviceEviction final : public api::Controller {
             queue().add_after(name, kCountEvery);
         }
         if (!api::equivalent(rule->status(), next->status()))
-            CO_TRY_VOID(co_await client_->update_status<Rule>(std::move(next)));
+            CO_TRY_VOID(co_await apply_condition(client_, *next, "EvictionInProgress", "device-taint-eviction-controller"));
         co_return base::Status();
     }
 

@@ -319,6 +319,7 @@ class NodeLifecycle final : public api::Controller {
             condition->set_message(never ? "Kubelet never posted node status."
                                          : "Kubelet stopped posting node status.");
             *condition->mutable_lasttransitiontime() = now;
+            if (never) *condition->mutable_lastheartbeattime() = node->metadata().creationtimestamp();
         }
         CO_TRY_VOID(co_await patch_conditions(client_, *next));
         if (ready_status(*node) == "True")

@@ -159,6 +159,9 @@ base::Task<void> StatefulSets::act(std::string key, StatefulView view, RevisionH
                                     "podManagementPolicy OrderedReady it is not replaced until it "
                                     "is ready; delete the pod to continue the rollout",
                                     step.blocks_rollout->metadata().name()));
+    // Deletions come first, because they may free the quota that a creation needs.
+    base::Status removed;
+    if (!step.remove.empty()) removed = (co_await owned_.remove(key, view.set, step.remove)).status;
     const base::Status claimed = co_await prepare_claims(view, &step);
     if (!step.create.empty()) {
         std::map<std::string, api::core::PodTemplateSpec> templates;
@@ -177,10 +180,7 @@ base::Task<void> StatefulSets::act(std::string key, StatefulView view, RevisionH
         if (!made.status) co_return made.status;
         if (count == OwnedPods::kBurst) queue().add(key);
     }
-    if (!claimed) co_return claimed;
-    if (step.remove.empty()) co_return base::Status();
-    const auto removed = co_await owned_.remove(key, view.set, step.remove);
-    co_return removed.status;
+    co_return claimed ? removed : claimed;
 }
 
 base::Task<void> StatefulSets::prepare_claims(StatefulView view, StatefulStep* step) {

@@ -57,7 +57,7 @@ class Budgets {
         objects_.each_in<Budget>(namespace_name, [&out](const Budget& budget) {
             if (!budget.spec().has_selector()) return;
             auto selector = api::LabelSelector::from(budget.spec().selector());
-            if (selector && !selector->empty())
+            if (selector)
                 out.push_back(
                     {&budget, std::move(*selector), budget.status().disruptionsallowed()});
         });

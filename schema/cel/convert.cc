@@ -1,5 +1,7 @@
 #include "schema/cel/convert.h"
 
+#include <fmt/format.h>
+
 #include <charconv>
 #include <cmath>
 
@@ -12,7 +14,13 @@ std::optional<Timestamp> parse_time(std::string_view text) {
         text.size() == 10 ? std::string(text) + "T00:00:00Z" : std::string(text);
     const auto t = codec::parse_rfc3339(whole, false);
     if (!t) return std::nullopt;
-    return Timestamp{t->seconds, t->nanos};
+    Timestamp out{t->seconds, t->nanos};
+    if (!whole.ends_with('Z')) {
+        const std::string_view zone = std::string_view(whole).substr(whole.size() - 6);  // +01:30
+        const auto number = [zone](std::size_t at) { return (zone[at] - '0') * 10 + zone[at + 1] - '0'; };
+        out.offset_s = (zone[0] == '-' ? -60 : 60) * (number(1) * 60 + number(4));
+    }
+    return out;
 }
 
 std::optional<Duration> parse_duration(std::string_view text) {
@@ -23,17 +31,23 @@ std::optional<Duration> parse_duration(std::string_view text) {
 
 std::string format_time(Timestamp t) {
     std::string out;
-    codec::append_rfc3339(&out, {t.seconds, 0}, false);
-    if (t.nanos == 0) return out;
-    std::string fraction = std::to_string(1'000'000'000 + t.nanos);
-    fraction[0] = '.';
-    fraction.erase(fraction.find_last_not_of('0') + 1);
-    return out.insert(out.size() - 1, fraction);
+    codec::append_rfc3339(&out, {t.seconds + t.offset_s, 0}, false);
+    out.pop_back();
+    if (t.nanos != 0) {
+        out += fmt::format(".{:09}", t.nanos);
+        out.erase(out.find_last_not_of('0') + 1);
+    }
+    if (t.offset_s == 0) return out + "Z";
+    const int minutes = std::abs(t.offset_s) / 60;
+    return fmt::format("{}{}{:02}:{:02}", out, t.offset_s < 0 ? '-' : '+', minutes / 60, minutes % 60);
 }
 
 std::string format_duration(Duration d) {
     char buffer[32];
-    const double seconds = static_cast<double>(d.nanos) / 1e9;
+    // In two steps, which round as Go's do.
+    const std::int64_t whole = d.nanos / 1'000'000'000;
+    const double seconds =
+        static_cast<double>(whole) + static_cast<double>(d.nanos % 1'000'000'000) / 1e9;
     char* end = std::to_chars(buffer, std::end(buffer), seconds, std::chars_format::fixed).ptr;
     return std::string(buffer, end) + "s";
 }

@@ -14,6 +14,7 @@
 #include "base/ascii.h"
 #include "base/check.h"
 #include "schema/cel/regex.h"
+#include "api/url.h"
 
 namespace api {
 namespace {
@@ -32,36 +33,26 @@ bool all_digits(std::string_view s) {
     return !s.empty() && std::all_of(s.begin(), s.end(), is_digit);
 }
 
-// Go's url.ParseRequestURI: an absolute URI, or an absolute path.
 bool is_uri(std::string_view s) {
-    static const Regex kScheme = regex("^[a-zA-Z][a-zA-Z0-9+.-]*:");
-    static const Regex kBadEscape = regex("%([^0-9a-fA-F]|.[^0-9a-fA-F]|.?$)");
-    static const Regex kAuthority =
-        regex(R"re(^//([\w.:~!$&'()*+,;=%@-]*@)?)re"
-              R"re((\[[0-9a-fA-F:.]+(%25[^\]]+)?\]|)re"
-              R"re(([\w.~!$&'()*+,;=<>"-]|[^\x00-\x7f]|%25|%[89a-fA-F].)*)(:[0-9]*)?(/|$))re");
-    const auto is_control = [](char c) { return static_cast<unsigned char>(c) < ' ' || c == 0x7f; };
-    if (std::any_of(s.begin(), s.end(), is_control)) return false;
-    if (s == "*") return true;
-    const std::size_t scheme = kScheme.find(s).size();
-    // A request URI has no fragment: '#' is part of the host, where it is invalid, or of the path.
-    std::string_view rest = s.substr(scheme, s.find('?', scheme) - scheme);
-    if (!rest.starts_with('/')) return scheme != 0;
-    if (kBadEscape.matches(rest)) return false;
-    return scheme == 0 || !rest.starts_with("//") || kAuthority.matches(rest);
+    return Url::parse_request(s).has_value();
 }
 
-// An address, or a name with an address in angle brackets.
+// RFC 5322, as Go's net/mail: an address, or a name with an address in angle brackets, alone or as
+// the only member of a group.
 bool is_email(std::string_view s) {
-    static const Regex kAddress =
-        regex(R"re(^\s*("([^"\\]|\\.)+"|[^\s<>@,;:"()\[\]\\.]+(\.[^\s<>@,;:"()\[\]\\.]+)*)@)re"
-              R"re(([^\s<>@,;:"()\[\]\\.]+(\.[^\s<>@,;:"()\[\]\\.]+)*|\[[^\s\[\]\\]*\])\s*$)re");
-    const auto open = s.find('<');
-    if (open == std::string_view::npos) return kAddress.matches(s);
-    const auto close = s.find('>', open);
-    if (close == std::string_view::npos) return false;
-    return kAddress.matches(s.substr(open + 1, close - open - 1)) &&
-           s.find_first_not_of(" \t", close + 1) == std::string_view::npos;
+    static const Regex kMailbox = [] {
+        const std::string letter = R"re([^\x00-\x20\x7f<>@,;:"()\[\]\\.])re";
+        const std::string atoms = letter + R"re(+(?:\.)re" + letter + "+)*";
+        const std::string quoted = R"re((?:[^\x00-\x08\x0a-\x1f\x7f"\\]|\\[^\x00-\x08\x0a-\x1f\x7f]))re";
+        const std::string comment = R"re(\((?:[^()\\]|\\.)*\))re";
+        const std::string address = "[ \t]*(?:\"" + quoted + "+\"|" + atoms + ")@[ \t]*(?:" + atoms +
+                                    R"re(|\[[0-9a-fA-F:.]+\]))re";
+        const std::string name = "(?:[ \t.]|" + letter + "|\"" + quoted + "*\"|" + comment + ")*";
+        const std::string mailbox =
+            "(?:" + address + "|" + name + "<" + address + ">)(?:[ \t]|" + comment + ")*";
+        return regex("^(?:" + mailbox + "|" + name + ":" + mailbox + ";[ \t]*)$");
+    }();
+    return kMailbox.matches(s);
 }
 
 bool is_hostname(std::string_view s) {
@@ -78,13 +69,14 @@ bool is_hostname(std::string_view s) {
     }
 }
 
-// With leading zeros, as Go's parser of old took them.
+// With leading zeros, as Go's parser of old took them. Also "::ffff:192.0.2.1".
 bool is_ipv4(std::string_view s) {
-    return s.find(':') == s.npos && read_ip(s).has_value();
+    return s.find('.') != s.npos && read_ip(s).has_value();
 }
 
 bool is_ipv6(std::string_view s) {
-    return s.find(':') != s.npos && read_ip(s).has_value();
+    const auto ip = read_ip(s);
+    return s.find(':') != s.npos && ip && !ip->has_zeros;
 }
 
 bool is_cidr(std::string_view s) {
@@ -94,17 +86,19 @@ bool is_cidr(std::string_view s) {
     int length = 0;
     if (!all_digits(bits) || bits.size() > 3) return false;
     std::from_chars(bits.data(), bits.data() + bits.size(), length);
-    return (is_ipv4(address) && length <= 32) || (is_ipv6(address) && length <= 128);
+    return read_ip(address) && length <= (address.find(':') == s.npos ? 32 : 128);
 }
 
-// 6, 8 or 20 bytes in hexadecimal: pairs behind ':' or '-', or groups of four behind '.'.
+// 6, 8 or 20 bytes in hexadecimal: pairs behind ':' or '-', or groups of four behind '.', or
+// nothing between them.
 bool is_mac(std::string_view s) {
     static const Regex kPairs = regex(
         "^[0-9a-fA-F]{2}((:[0-9a-fA-F]{2}){5}|(:[0-9a-fA-F]{2}){7}|(:[0-9a-fA-F]{2}){19}|"
         "(-[0-9a-fA-F]{2}){5}|(-[0-9a-fA-F]{2}){7}|(-[0-9a-fA-F]{2}){19})$");
     static const Regex kFours = regex(
         R"(^[0-9a-fA-F]{4}((\.[0-9a-fA-F]{4}){2}|(\.[0-9a-fA-F]{4}){3}|(\.[0-9a-fA-F]{4}){9})$)");
-    return kPairs.matches(s) || kFours.matches(s);
+    static const Regex kPlain = regex("^([[:xdigit:]]{12}|[[:xdigit:]]{16}|[[:xdigit:]]{40})$");
+    return kPairs.matches(s) || kFours.matches(s) || kPlain.matches(s);
 }
 
 // `version` is 0 for any.
@@ -206,8 +200,9 @@ bool is_date(std::string_view s) {
 bool is_date_time(std::string_view s) {
     static const Regex kTime =
         regex("^([01][0-9]|2[0-3]):[0-5][0-9]:[0-5][0-9](.[0-9]+)?([zZ]|[+-][0-9]{2}:[0-9]{2})$");
+    // Upstream ignores what follows a second 'T'.
     return s.size() > 11 && (s[10] == 'T' || s[10] == 't') && is_date(s.substr(0, 10)) &&
-           kTime.matches(s.substr(11));
+           kTime.matches(s.substr(11, s.find_first_of("tT", 11) - 11));
 }
 
 // Go's, or numbers with units in words: "3 days", "2 hours 5 min".

@@ -7,6 +7,7 @@
 #include "api/codec/reader.h"
 #include "schema/cel/convert.h"
 #include "schema/cel/functions.h"
+#include "api/codec/underscores.h"
 
 namespace api::cel {
 namespace {
@@ -31,11 +32,13 @@ Value bad_text(std::string_view text, std::string_view type) {
 template <class T>
 Value parse_number(std::string_view text, std::string_view type) {
     T out = 0;
-    if (text.starts_with('+')) text.remove_prefix(1);
-    const char* end = text.data() + text.size();
-    const auto read = std::from_chars(text.data(), end, out);
-    return read.ec != std::errc() || read.ptr != end || text.empty() ? bad_text(text, type)
-                                                                     : Value(out);
+    std::string digits(text);
+    if (std::is_signed_v<T> && text.starts_with('+') && !text.starts_with("+-")) digits.erase(0, 1);
+    if (std::is_floating_point_v<T> && codec::has_only_inner_underscores(text))
+        std::erase(digits, '_');
+    const char* end = digits.data() + digits.size();
+    const auto read = std::from_chars(digits.c_str(), end, out);
+    return read.ec != std::errc() || read.ptr != end ? bad_text(text, type) : Value(out);
 }
 
 Value double_to_int(Arguments args) {

@@ -96,7 +96,7 @@ Value shift(const Timestamp& t, std::int64_t nanos) {
     rest -= carry * kSecond;
     const std::int64_t seconds = t.seconds + nanos / kSecond + carry;
     if (seconds < kFirst || seconds > kLast) return overflow("timestamp");
-    return Timestamp{seconds, static_cast<std::int32_t>(rest)};
+    return Timestamp{seconds, static_cast<std::int32_t>(rest), t.offset_s};
 }
 Value add_durations(Arguments args) {
     Int out = 0;

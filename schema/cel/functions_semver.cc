@@ -42,10 +42,27 @@ std::optional<std::vector<std::string>> identifiers(std::string_view text, bool 
     }
 }
 
-// `lenient`: "v1.02" is 1.2.0.
-std::optional<Version> parse(std::string_view text, bool lenient) {
+// "v1.02" becomes "1.2.0". A short version with a suffix, such as "1.2-a", stays invalid.
+std::string normalized_version(std::string_view text) {
+    if (text.starts_with('v')) text.remove_prefix(1);
+    std::string out;
+    for (int i = 0; i < 3; ++i) {
+        std::string_view part = i < 2 ? text.substr(0, text.find('.')) : text;
+        const bool is_last = part.size() == text.size();
+        if (is_last && i < 2 && part.find_first_of("+-") != std::string_view::npos) return {};
+        text = is_last ? "0" : text.substr(part.size() + 1);
+        if (i > 0) out += '.';
+        if (part.size() > 1) {
+            part.remove_prefix(std::min(part.find_first_not_of('0'), part.size()));
+            if (!is_digits(part.substr(0, 1))) out += '0';
+        }
+        out += part;
+    }
+    return out;
+}
+
+std::optional<Version> parse(std::string_view text) {
     Version out;
-    if (lenient && text.starts_with('v')) text.remove_prefix(1);
     const auto plus = text.find('+');
     if (plus != std::string_view::npos && !identifiers(text.substr(plus + 1), false))
         return std::nullopt;
@@ -61,9 +78,9 @@ std::optional<Version> parse(std::string_view text, bool lenient) {
         const std::string_view part = text.substr(0, dot);
         const auto read = std::from_chars(part.data(), part.data() + part.size(), out.numbers[i]);
         if (!is_digits(part) || read.ec != std::errc()) return std::nullopt;
-        if (!lenient && part.size() > 1 && part[0] == '0') return std::nullopt;
+        if (part.size() > 1 && part[0] == '0') return std::nullopt;
         if (dot == std::string_view::npos)
-            return i == 2 || lenient ? std::optional(std::move(out)) : std::nullopt;
+            return i == 2 ? std::optional(std::move(out)) : std::nullopt;
         text.remove_prefix(dot + 1);
     }
     return std::nullopt;
@@ -87,7 +104,8 @@ int order(const Version& a, const Version& b) {
 }
 
 std::optional<Version> from(Arguments args) {
-    return parse(args[0].text(), args.size() > 1 && args[1].is_true());
+    if (args.size() > 1 && args[1].is_true()) return parse(normalized_version(args[0].text()));
+    return parse(args[0].text());
 }
 Value semver(Arguments args) {
     const auto v = from(args);

@@ -2,6 +2,7 @@
 // offset ("+01:00") or by its IANA name.
 
 #include <algorithm>
+#include <charconv>
 #include <chrono>
 
 #include "base/time_zone.h"
@@ -14,16 +15,19 @@ using Int = std::int64_t;
 
 // Seconds east of Greenwich; nullopt for what is no offset.
 std::optional<Int> offset_of(std::string_view zone) {
-    if (zone.empty() || zone == "UTC" || zone == "Z") return 0;
-    const bool sign = zone[0] == '+' || zone[0] == '-';
-    const Int direction = zone[0] == '-' ? -1 : 1;
-    if (sign) zone.remove_prefix(1);
-    const auto digit = [&](std::size_t i) { return zone[i] >= '0' && zone[i] <= '9'; };
-    if (zone.size() != 5 || zone[2] != ':' || !digit(0) || !digit(1) || !digit(3) || !digit(4))
-        return std::nullopt;
-    const Int hours = (zone[0] - '0') * 10 + (zone[1] - '0');
-    const Int minutes = (zone[3] - '0') * 10 + (zone[4] - '0');
-    return direction * (hours * 3600 + minutes * 60);
+    if (zone.empty() || zone == "UTC") return 0;
+    const auto number = [](std::string_view text) -> std::optional<Int> {
+        if (text.starts_with('+') && !text.starts_with("+-")) text.remove_prefix(1);
+        std::int16_t value = 0;
+        const auto [end, error] = std::from_chars(text.begin(), text.end(), value);
+        return error == std::errc() && end == text.end() ? std::optional<Int>(value) : std::nullopt;
+    };
+    const auto colon = zone.find(':');
+    if (colon == std::string_view::npos) return std::nullopt;
+    const auto hours = number(zone.substr(0, colon));
+    const auto minutes = number(zone.substr(colon + 1));
+    if (!hours || !minutes) return std::nullopt;
+    return *hours * 3600 + (zone[0] == '-' ? -60 : 60) * *minutes;
 }
 
 std::optional<Int> offset_at(std::string_view zone, Int seconds) {

@@ -2,91 +2,98 @@
 
 #include <re2/re2.h>
 
+#include <algorithm>
+
+#include "schema/pattern/alphabet.h"
+#include "schema/pattern/syntax.h"
+
 namespace api {
 namespace {
-
-// Go's name for RE2's fault.
-std::string_view fault_name(re2::RE2::ErrorCode code) {
-    switch (code) {
-        case re2::RE2::ErrorBadEscape:
-            return "invalid escape sequence";
-        case re2::RE2::ErrorBadCharClass:
-            return "invalid character class";
-        case re2::RE2::ErrorBadCharRange:
-            return "invalid character class range";
-        case re2::RE2::ErrorMissingBracket:
-            return "missing closing ]";
-        case re2::RE2::ErrorMissingParen:
-            return "missing closing )";
-        case re2::RE2::ErrorUnexpectedParen:
-            return "unexpected )";
-        case re2::RE2::ErrorTrailingBackslash:
-            return "trailing backslash at end of expression";
-        case re2::RE2::ErrorRepeatArgument:
-            return "missing argument to repetition operator";
-        case re2::RE2::ErrorRepeatSize:
-            return "invalid repeat count";
-        case re2::RE2::ErrorRepeatOp:
-            return "invalid nested repetition operator";
-        case re2::RE2::ErrorBadPerlOp:
-            return "invalid or unsupported Perl syntax";
-        case re2::RE2::ErrorBadUTF8:
-            return "invalid UTF-8";
-        case re2::RE2::ErrorBadNamedCapture:
-            return "invalid named capture";
-        case re2::RE2::ErrorPatternTooLarge:
-            return "expression too large";
-        default:
-            return "internal error";
-    }
-}
 
 re2::StringPiece piece(std::string_view s) {
     return {s.data(), s.size()};
 }
 
+bool is_all_ascii(std::string_view text) {
+    unsigned bits = 0;
+    for (const char c : text)
+        bits |= static_cast<unsigned char>(c);
+    return bits < 0x80;
+}
+
+bool is_inside_character(std::string_view text, std::size_t at) {
+    return at < text.size() && (static_cast<unsigned char>(text[at]) & 0xC0U) == 0x80U;
+}
+
+// The first `limit` matches in a text of the pattern's alphabet.
+std::vector<std::string_view> search(const re2::RE2& re, std::string_view text, long limit) {
+    std::vector<std::string_view> out;
+    std::size_t at = 0;
+    std::size_t last_end = std::string_view::npos;
+    while (at <= text.size() && (limit < 0 || static_cast<long>(out.size()) < limit)) {
+        re2::StringPiece found;
+        if (!re.Match(piece(text), at, text.size(), re2::RE2::UNANCHORED, &found, 1)) break;
+        const auto begin = static_cast<std::size_t>(found.data() - text.data());
+        // An empty match right behind another one is none, as in Go. RE2 also finds \B between the
+        // bytes of a character.
+        if (!found.empty() || (begin != last_end && !is_inside_character(text, begin)))
+            out.emplace_back(found.data(), found.size());
+        last_end = begin + found.size();
+        at = last_end + (found.empty() ? 1 : 0);
+    }
+    return out;
+}
+
 }  // namespace
 
+struct Regex::Compiled {
+    Compiled(pattern::Alphabet letters, const std::string& spelled)
+        : alphabet(std::move(letters)), re(spelled, re2::RE2::Quiet) {}
+
+    pattern::Alphabet alphabet;
+    re2::RE2 re;
+    bool has_non_boundary = false;  // \B
+};
+
 base::Result<Regex> Regex::compile(std::string_view pattern) {
-    re2::RE2::Options options;
-    options.set_log_errors(false);
-    auto re = std::make_shared<const re2::RE2>(piece(pattern), options);
-    if (re->ok()) return Regex(std::move(re));
-    std::string message = "error parsing regexp: " + std::string(fault_name(re->error_code()));
-    // Go shows the whole expression where a parenthesis is left open.
-    const bool whole = re->error_code() == re2::RE2::ErrorMissingParen;
-    const std::string arg = whole ? std::string(pattern) : re->error_arg();
-    if (!arg.empty()) message += ": `" + arg + "`";
-    return base::invalid_argument(std::move(message));
+    TRY(const pattern::Parsed parsed, pattern::parse(pattern));
+    auto alphabet = pattern::Alphabet::of(parsed.sets);
+    const auto spelled = alphabet ? alphabet->spell(parsed) : std::nullopt;
+    if (!spelled) return pattern::too_large(pattern);
+    auto compiled = std::make_shared<Compiled>(std::move(*alphabet), *spelled);
+    // Its syntax is right, so only its size can be wrong.
+    if (!compiled->re.ok()) return pattern::too_large(pattern);
+    compiled->has_non_boundary = parsed.skeleton.find("\\B") != std::string::npos;
+    return Regex(std::move(compiled));
 }
 
 bool Regex::matches(std::string_view text) const {
-    return re2::RE2::PartialMatch(piece(text), *re_);
+    if (is_all_ascii(text)) return re2::RE2::PartialMatch(piece(text), compiled_->re);
+    if (compiled_->has_non_boundary) return !find_all(text, 1).empty();
+    return re2::RE2::PartialMatch(compiled_->alphabet.translate(text), compiled_->re);
 }
 
 std::string_view Regex::find(std::string_view text) const {
-    re2::StringPiece found;
-    if (!re_->Match(piece(text), 0, text.size(), re2::RE2::UNANCHORED, &found, 1)) return {};
-    return {found.data(), found.size()};
+    const auto found = find_all(text, 1);
+    return found.empty() ? std::string_view() : found[0];
 }
 
 std::vector<std::string_view> Regex::find_all(std::string_view text, long limit) const {
-    std::vector<std::string_view> out;
-    std::size_t at = 0;
-    const char* last_end = nullptr;
-    while (at <= text.size() && (limit < 0 || static_cast<long>(out.size()) < limit)) {
-        re2::StringPiece found;
-        if (!re_->Match(piece(text), at, text.size(), re2::RE2::UNANCHORED, &found, 1)) break;
-        const char* end = found.data() + found.size();
-        // An empty match right behind another one is none, as in Go.
-        if (!found.empty() || found.data() != last_end)
-            out.emplace_back(found.data(), found.size());
-        last_end = end;
-        at = static_cast<std::size_t>(end - text.data());
-        if (!found.empty()) continue;
-        do
-            ++at;
-        while (at < text.size() && (static_cast<unsigned char>(text[at]) & 0xC0U) == 0x80U);
+    if (is_all_ascii(text)) return search(compiled_->re, text, limit);
+    const std::string translated = compiled_->alphabet.translate(text);
+    std::string_view translated_rest = translated;
+    // Advances in both texts, a character at a time, and returns the same place in the original.
+    const auto original_at = [&](const char* place) {
+        while (translated_rest.data() < place) {
+            pattern::take_code_point(&translated_rest);
+            pattern::take_code_point(&text);
+        }
+        return text.data();
+    };
+    auto out = search(compiled_->re, translated, limit);
+    for (std::string_view& found : out) {
+        const char* begin = original_at(found.data());
+        found = {begin, original_at(found.data() + found.size())};
     }
     return out;
 }

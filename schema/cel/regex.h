@@ -1,6 +1,6 @@
 #pragma once
-// Regular expressions as Go's: RE2, which takes linear time whatever the pattern. Immutable; any
-// thread.
+// Regular expressions in Go's dialect (schema/pattern/). RE2 matches them, which takes linear time
+// whatever the pattern. Immutable; any thread.
 
 #include <memory>
 #include <string>
@@ -8,10 +8,6 @@
 #include <vector>
 
 #include "base/result.h"
-
-namespace re2 {
-class RE2;
-}
 
 namespace api {
 
@@ -28,8 +24,9 @@ class Regex {
     std::string_view find(std::string_view text) const;
 
   private:
-    explicit Regex(std::shared_ptr<const re2::RE2> re) : re_(std::move(re)) {}
-    std::shared_ptr<const re2::RE2> re_;
+    struct Compiled;
+    explicit Regex(std::shared_ptr<const Compiled> compiled) : compiled_(std::move(compiled)) {}
+    std::shared_ptr<const Compiled> compiled_;
 };
 
 }  // namespace api

@@ -56,7 +56,11 @@ struct Duration {
 struct Timestamp {
     std::int64_t seconds = 0;  // since 1970
     std::int32_t nanos = 0;
-    auto operator<=>(const Timestamp&) const = default;
+    std::int32_t offset_s = 0;  // east of UTC, as it was written. It affects only the text
+    auto operator<=>(const Timestamp& other) const {
+        return seconds != other.seconds ? seconds <=> other.seconds : nanos <=> other.nanos;
+    }
+    bool operator==(const Timestamp& other) const { return (*this <=> other) == 0; }
 };
 
 class Value {

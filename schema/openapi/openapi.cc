@@ -12,6 +12,7 @@
 #include "schema/custom_resource.h"
 #include "schema/openapi/schema.h"
 #include "schema/openapi/v2.h"
+#include "base/ascii.h"
 
 namespace api {
 
@@ -21,10 +22,6 @@ using openapi::Schemas;
 using openapi::TypeRef;
 
 namespace {
-
-json::string text(std::string_view s) {
-    return json::string(s.data(), s.size());
-}
 
 TypeRef message_type(std::string_view api_version, std::string_view kind) {
     TypeRef out;
@@ -38,6 +35,55 @@ TypeRef type_of(const ResourceInfo& r, bool list) {
     if (!r.has_own_message()) return {nullptr, &r, list};
     if (list) return message_type(r.api_version(), r.list_kind());
     return {r.prototype().GetDescriptor(), nullptr, false};
+}
+
+std::string camel_case(std::string_view words) {
+    std::string out;
+    bool start = true;
+    for (char c : words) {
+        if (start && c >= 'a' && c <= 'z') c = static_cast<char>(c - 32);
+        start = c == '.' || c == '-';
+        if (!start) out += c;
+    }
+    return out;
+}
+
+// "RbacAuthorization".
+std::string group_in_id(const ResourceInfo& r) {
+    std::string_view group = r.group.empty() ? "core" : r.group;
+    if (constexpr std::string_view kSuffix = ".k8s.io"; group.ends_with(kSuffix))
+        group.remove_suffix(kSuffix.size());
+    return camel_case(group);
+}
+
+// ["rbacAuthorization_v1"]. Generators name their classes after it.
+json::array tags_of(const ResourceInfo& r) {
+    std::string group = group_in_id(r);
+    group[0] = base::to_lower(group[0]);
+    return {group + "_" + std::string(r.version)};
+}
+
+json::array object_media_types(const ResourceInfo& r) {
+    json::array out{"application/json", "application/yaml"};
+    if (r.has_own_message()) out.emplace_back("application/vnd.kubernetes.protobuf");
+    return out;
+}
+
+json::array request_media_types(const ResourceInfo& r, std::string_view action) {
+    if (action != "patch") return r.has_own_message() ? json::array{"*/*"} : object_media_types(r);
+    json::array out{"application/json-patch+json", "application/merge-patch+json",
+                    "application/apply-patch+yaml"};
+    if (r.has_own_message()) out.emplace_back("application/strategic-merge-patch+json");
+    return out;
+}
+
+// Whether a deletion responds with the object instead of a Status (kinds::Facts::returns_deleted).
+bool deletion_returns_object(const ResourceInfo& r) {
+    constexpr std::string_view kKinds[] = {
+        "CSIDriver", "CSINode", "DeviceClass", "PersistentVolume", "PersistentVolumeClaim", "Pod", "PodTemplate",
+        "ResourceClaim", "ResourceClaimTemplate", "ResourceQuota", "ResourceSlice", "Service", "ServiceAccount", "StorageClass",
+        "VolumeAttachment", "VolumeAttributesClass"};
+    return r.custom == nullptr && std::ranges::count(kKinds, r.kind) > 0;
 }
 
 // The paths of a document, and the schemas that they speak of.
@@ -57,20 +103,24 @@ class Paths {
         std::string kind;
         TypeRef answer;
         TypeRef body;  // null: none
+        // Of a stream: its query parameters. Those that are no strings have a suffix: "tty:boolean".
+        std::string_view own_parameters;
     };
     void operation(const std::string& path, const Operation& o, const ResourceInfo& r);
+    json::array query_parameters(const Operation& o) const;
+    void add_responses(const Operation& o, const ResourceInfo& r, json::object* out);
     void connect(const std::string& path, const ResourceInfo& r, const Subresource& s);
     void subresource(const std::string& path, const ResourceInfo& r, const Subresource& s);
-    json::object parameter(const char* name, const char* in, const char* type) const;
-    // What is sent or answered of `r`. `patch`: what a PATCH sends.
-    json::object content(const TypeRef& type, const ResourceInfo& r, bool patch = false);
+    json::object parameter(std::string_view name, const char* in, std::string_view type) const;
+    // A request's or a response's body. Without a `type`, it is text.
+    json::object content(const TypeRef& type, const json::array& media_types);
 
     Dialect dialect_;
     Schemas& schemas_;
     json::object paths_;
 };
 
-json::object Paths::parameter(const char* name, const char* in, const char* type) const {
+json::object Paths::parameter(std::string_view name, const char* in, std::string_view type) const {
     json::object out{{"name", name}, {"in", in}};
     if (std::string_view(in) == "path") out["required"] = true;
     if (dialect_ == Dialect::kV3)
@@ -80,48 +130,72 @@ json::object Paths::parameter(const char* name, const char* in, const char* type
     return out;
 }
 
-json::object Paths::content(const TypeRef& type, const ResourceInfo& r, bool patch) {
-    const json::object schema{{"schema", schemas_.reference(type)}};
+json::object Paths::content(const TypeRef& type, const json::array& media_types) {
+    const json::object schema{
+        {"schema", type ? schemas_.reference(type) : json::object{{"type", "string"}}}};
     if (dialect_ == Dialect::kV2) return schema;
-    std::vector<const char*> names{"application/json", "application/yaml"};
-    if (patch)
-        names = {"application/apply-patch+yaml", "application/json-patch+json",
-                 "application/merge-patch+json"};
-    if (r.has_own_message())
-        names.push_back(patch ? "application/strategic-merge-patch+json"
-                              : "application/vnd.kubernetes.protobuf");
     json::object types;
-    for (const char* name : names)
-        types[name] = schema;
+    for (const auto& name : media_types)
+        types[name.get_string()] = schema;
     return {{"content", std::move(types)}};
+}
+
+json::array Paths::query_parameters(const Operation& o) const {
+    const std::string_view action = o.action;
+    json::array out;
+    const auto add = [&](std::string_view words) {
+        while (!words.empty()) {
+            const std::string_view word = words.substr(0, words.find(' '));
+            words.remove_prefix(std::min(word.size() + 1, words.size()));
+            const auto colon = word.find(':');
+            out.push_back(parameter(word.substr(0, colon), "query",
+                                    colon == word.npos ? "string" : word.substr(colon + 1)));
+        }
+    };
+    add(o.own_parameters);
+    if (action != "connect") add("pretty");
+    if (action == "list" || action == "deletecollection")
+        add("labelSelector fieldSelector continue resourceVersion resourceVersionMatch "
+            "limit:integer timeoutSeconds:integer sendInitialEvents:boolean");
+    if (action == "list") add("watch:boolean allowWatchBookmarks:boolean");
+    if (action == "post" || action == "put" || action == "patch")
+        add("dryRun fieldManager fieldValidation");
+    if (action == "patch") add("force:boolean");
+    if (action.starts_with("delete"))
+        add("dryRun propagationPolicy gracePeriodSeconds:integer orphanDependents:boolean "
+            "ignoreStoreReadErrorWithClusterBreakingPotential:boolean");
+    return out;
+}
+
+void Paths::add_responses(const Operation& o, const ResourceInfo& r, json::object* out) {
+    const std::string_view action = o.action;
+    json::array types = action == "connect" ? json::array{"*/*"} : object_media_types(r);
+    if (action == "get" && !o.answer) types.emplace_back("text/plain");
+    if (action == "list" && r.has_own_message()) {
+        types.emplace_back("application/json;stream=watch");
+        types.emplace_back("application/vnd.kubernetes.protobuf;stream=watch");
+    }
+    json::object responses;
+    const auto add = [&, body = content(o.answer, types)](const char* code, const char* meaning) {
+        (responses[code] = body).get_object()["description"] = meaning;
+    };
+    add("200", "OK");
+    if (action == "post" || action == "put" || (action == "patch" && r.custom == nullptr))
+        add("201", "Created");
+    if (action == "post" || action == "delete") add("202", "Accepted");
+    responses["401"] = json::object{{"description", "Unauthorized"}};
+    (*out)["responses"] = std::move(responses);
+    if (dialect_ == Dialect::kV2) (*out)["produces"] = std::move(types);
 }
 
 void Paths::operation(const std::string& path, const Operation& o, const ResourceInfo& r) {
     const std::string_view action = o.action;
-    json::array parameters;
-    const auto query = [&](std::initializer_list<const char*> names, const char* type = "string") {
-        for (const char* name : names)
-            parameters.push_back(parameter(name, "query", type));
-    };
-    query({"pretty"});
-    if (action == "list" || action == "deletecollection") {
-        query({"labelSelector", "fieldSelector", "continue", "resourceVersion",
-               "resourceVersionMatch"});
-        query({"limit", "timeoutSeconds"}, "integer");
-    }
-    if (action == "list") query({"watch", "allowWatchBookmarks", "sendInitialEvents"}, "boolean");
-    if (action == "post" || action == "put" || action == "patch")
-        query({"dryRun", "fieldManager", "fieldValidation"});
-    if (action == "patch") query({"force"}, "boolean");
-    if (action == "delete" || action == "deletecollection") {
-        query({"dryRun", "propagationPolicy"});
-        query({"gracePeriodSeconds"}, "integer");
-    }
-    json::object out{{"tags", json::array{text(r.group.empty() ? "core" : r.group)}},
-                     {"operationId", o.id}};
+    json::array parameters = query_parameters(o);
+    json::object out{{"tags", tags_of(r)}, {"operationId", o.id}};
+    if (dialect_ == Dialect::kV2) out["consumes"] = request_media_types(r, action);
     if (o.body) {
-        json::object body = content(o.body, r, action == "patch");
-        body["required"] = action != "delete" && action != "deletecollection";
+        json::object body = content(o.body, request_media_types(r, action));
+        if (!action.starts_with("delete")) body["required"] = true;
         if (dialect_ == Dialect::kV3) {
             out["requestBody"] = std::move(body);
         } else {
@@ -131,10 +205,7 @@ void Paths::operation(const std::string& path, const Operation& o, const Resourc
         }
     }
     out["parameters"] = std::move(parameters);
-    json::object response = o.answer ? content(o.answer, r) : json::object();
-    response["description"] = "OK";
-    out["responses"] = json::object{{action == "post" ? "201" : "200", response},
-                                    {"401", json::object{{"description", "Unauthorized"}}}};
+    add_responses(o, r, &out);
     out["x-kubernetes-action"] = o.action;
     out["x-kubernetes-group-version-kind"] = openapi::gvk(o.api_version, o.kind);
 
@@ -152,23 +223,9 @@ void Paths::operation(const std::string& path, const Operation& o, const Resourc
     item.get_object()[o.method] = std::move(out);
 }
 
-std::string camel_case(std::string_view words) {
-    std::string out;
-    bool start = true;
-    for (char c : words) {
-        if (start && c >= 'a' && c <= 'z') c = static_cast<char>(c - 32);
-        start = c == '.' || c == '-';
-        if (!start) out += c;
-    }
-    return out;
-}
-
 // "RbacAuthorizationV1": what follows the verb in an operation's ID.
 std::string version_of_id(const ResourceInfo& r) {
-    std::string_view group = r.group.empty() ? "core" : r.group;
-    if (constexpr std::string_view kSuffix = ".k8s.io"; group.ends_with(kSuffix))
-        group.remove_suffix(kSuffix.size());
-    return camel_case(group) + camel_case(r.version);
+    return group_in_id(r) + camel_case(r.version);
 }
 
 // "AppsV1NamespacedDeployment", with `infix` after the version.
@@ -184,6 +241,10 @@ void Paths::connect(const std::string& path, const ResourceInfo& r, const Subres
     for (const char* method : methods) {
         const std::string id = "connect" + subject_of(r, camel_case(method)) + camel_case(s.name);
         Operation one{method, "connect", id, r.api_version(), std::string(s.kind), {}, {}};
+        one.own_parameters = is_proxy                  ? "path"
+                             : s.name == "portforward" ? "ports:integer"
+                             : s.name == "exec" ? "command container stdin:boolean stdout:boolean stderr:boolean tty:boolean"
+                                                : "container stdin:boolean stdout:boolean stderr:boolean tty:boolean";
         operation(path, one, r);
         one.id += "WithPath";
         if (is_proxy) operation(path + "/{path}", one, r);
@@ -193,6 +254,13 @@ void Paths::connect(const std::string& path, const ResourceInfo& r, const Subres
 void Paths::subresource(const std::string& path, const ResourceInfo& r, const Subresource& s) {
     if (r.custom == nullptr && s.kind.ends_with("Options"))
         return connect(path + "/" + std::string(s.name), r, s);
+    if (r.custom == nullptr && s.name == "log") {
+        Operation log{"get", "get", "read" + subject_of(r) + "Log", r.api_version(), std::string(r.kind), {}, {}};
+        log.own_parameters =
+            "container follow:boolean insecureSkipTLSVerifyBackend:boolean limitBytes:integer "
+            "previous:boolean sinceSeconds:integer tailLines:integer timestamps:boolean";
+        return operation(path + "/log", log, r);
+    }
     const std::string api_version =
         s.group_version.empty() ? r.api_version() : std::string(s.group_version);
     const TypeRef type = s.kind == r.kind && api_version == r.api_version()
@@ -240,11 +308,10 @@ void Paths::add(const ResourceInfo& r) {
             {method, action, std::move(id), r.api_version(), std::string(r.kind), answer, body}, r);
     };
     if (r.custom == nullptr && !paths_.contains(root + "/")) {
-        json::object found = content(message_type("v1", "APIResourceList"), r);
-        found["description"] = "OK";
-        auto& get = paths_[root + "/"].emplace_object()["get"].emplace_object();
-        get["operationId"] = "get" + version_of_id(r) + "APIResources";
-        get["responses"].emplace_object()["200"] = std::move(found);
+        json::object get{{"tags", tags_of(r)}, {"operationId", "get" + version_of_id(r) + "APIResources"}};
+        if (dialect_ == Dialect::kV2) get["consumes"] = object_media_types(r);
+        add_responses({"get", "get", "", "", "", message_type("v1", "APIResourceList"), {}}, r, &get);
+        paths_[root + "/"].emplace_object()["get"] = std::move(get);
     }
     add_if("list", collection, "get", "list", "list" + subject, list, {});
     if (r.namespaced)
@@ -256,7 +323,7 @@ void Paths::add(const ResourceInfo& r) {
     add_if("get", one, "get", "get", "read" + subject, type, {});
     add_if("update", one, "put", "put", "replace" + subject, type, type);
     add_if("patch", one, "patch", "patch", "patch" + subject, type, message_type("v1", "Patch"));
-    add_if("delete", one, "delete", "delete", "delete" + subject, status, options);
+    add_if("delete", one, "delete", "delete", "delete" + subject, deletion_returns_object(r) ? type : status, options);
     for (const auto& s : r.subresources)
         subresource(one, r, s);
 }

@@ -160,6 +160,8 @@ Writer operation(const json::object& o) {
     Writer out;
     strings_field(&out, 1, o, "tags");
     string_field(&out, 5, o, "operationId");
+    strings_field(&out, 6, o, "produces");
+    strings_field(&out, 7, o, "consumes");
     for (const auto& p : list_at(o, "parameters"))
         out.message(8, parameter(fields_of(p)));
     if (const auto* all = object_at(o, "responses")) out.message(9, responses(*all));

@@ -1,9 +1,6 @@
 // The conversion of a definition, and the webhook that carries it out.
 
 #include <fmt/format.h>
-#include <openssl/bio.h>
-#include <openssl/pem.h>
-#include <openssl/x509.h>
 
 #include <algorithm>
 #include <set>
@@ -14,6 +11,7 @@
 #include "schema/structural/definition.h"
 #include "schema/structural/definition_checks.h"
 #include "schema/webhook_client.h"
+#include "base/x509.h"
 
 namespace api::structural {
 namespace {
@@ -69,11 +67,7 @@ bool has_review_version(const crd::CustomResourceConversion& conversion) {
 }
 
 bool is_ca_bundle(std::string_view pem) {
-    const std::unique_ptr<BIO, decltype(&BIO_free)> in(
-        BIO_new_mem_buf(pem.data(), static_cast<int>(pem.size())), &BIO_free);
-    const std::unique_ptr<X509, decltype(&X509_free)> first(
-        PEM_read_bio_X509(in.get(), nullptr, nullptr, nullptr), &X509_free);
-    return first != nullptr;
+    return !base::certificates_in(pem).empty();
 }
 
 void check_conversion(const crd::CustomResourceConversion& conversion, const Leniency& leniency,

@@ -32,6 +32,7 @@ TEST(LabelSelector, Matches) {
     EXPECT_TRUE(matches("!a,b=1", {{"b", "1"}}));
     EXPECT_TRUE(matches("a=", {{"a", ""}}));
     EXPECT_TRUE(matches("a in (,b)", {{"a", ""}}));
+    EXPECT_TRUE(matches("a in ()", {{"a", ""}}));
     EXPECT_TRUE(matches("a>5", {{"a", "6"}}));
     EXPECT_FALSE(matches("a<5", {{"a", "6"}}));
     EXPECT_FALSE(matches("a<5", {{"a", "x"}}));
@@ -57,10 +58,6 @@ TEST(LabelSelector, ErrorsAreUpstreams) {
         {"a=b c", "found 'c', expected: ',' or 'end of string'"},
         {"!", "unable to parse requirement: found '', expected: identifier"},
         {"a=(", "unable to parse requirement: found '(', expected: identifier"},
-        {"a in ()",
-         "unable to parse requirement: values: Invalid value: []: for 'in', 'notin' operators, "
-         "values set "
-         "can't be empty"},
         {"a>b",
          "unable to parse requirement: values[0]: Invalid value: \"b\": for 'Gt', 'Lt' operators, "
          "the value "

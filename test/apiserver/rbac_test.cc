@@ -125,16 +125,18 @@ TEST_F(RbacTest, OnlyWhoMayEverythingMakesARoleThatCollectsOthers) {
         "privileges to use the aggregationRule");
 }
 
-TEST_F(RbacTest, ARuleThatNamesBillionsOfCombinationsIsRefused) {
+TEST_F(RbacTest, ARuleWithBillionsOfCombinationsMustBeHeldWhole) {
     have(kWriter);
     have(binding("writer"));
     std::string many;
     for (int i = 0; i < 2000; ++i)
         many += "a" + std::to_string(i) + ", ";
-    EXPECT_NE(refusal("{kind: Role, metadata: {name: r, namespace: 'n'}, rules: [{apiGroups: [''], "
-                      "resources: [" +
-                      many + "], verbs: [" + many + "]}]}"),
-              "");
+    const auto role = [&many](const std::string& groups) {
+        return "{kind: Role, metadata: {name: r, namespace: 'n'}, rules: [{apiGroups: [" + groups +
+               "], resources: [" + many + "], verbs: [" + many + "]}]}";
+    };
+    EXPECT_EQ(refusal(role("''")), "");
+    EXPECT_TRUE(refusal(role("'', apps")).ends_with("too many rule combinations to check"));
 }
 
 }  // namespace

@@ -109,6 +109,10 @@ class Faults::Client final : public api::Client {
         return send({kWrite, r.kind, api::key_of(ns, name)},
                     inner_->patch(r, ns, name, type, body, sub));
     }
+    base::Task<ObjectPtr> apply(const ResourceInfo& r, api::ForcedApply what) override {
+        return send({kWrite, r.kind, api::key_of(what.namespace_name, what.name)},
+                    inner_->apply(r, what));
+    }
     base::Task<void> remove(const ResourceInfo& r, std::string ns, std::string name,
                             api::DeleteOptions options) override {
         return send({kWrite, r.kind, api::key_of(ns, name)}, inner_->remove(r, ns, name, options));

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Compares the OpenAPI v3 documents with those of the Go module: all schemas except descriptions, and operation IDs.
+"""Compares the schemas and operations of OpenAPI v2 and v3 with those of the Go module, except their prose.
 
 With --record, it writes the keywords that the protobuf messages do not carry to api/facts/kube-openapi.tsv instead.
 """
@@ -8,11 +8,14 @@ import csv
 import json
 import re
 import sys
+from typing import Any
 
 from harness import COXSWAIN, SOURCE, upstream
 from harness.api_servers import LoneApi
 
 FACTS = SOURCE / "api/facts"
+# Upstream generates its files with all feature gates on.
+GATED_PARAMETERS = ("shardSelector", "stream")
 
 
 def flatten(schema, pointer=""):
@@ -70,13 +73,56 @@ def schemas_of(documents):
     return {name: schema for document in documents for name, schema in document["components"]["schemas"].items()}
 
 
-def facts_of(documents, schemas):
-    out = {(name, *key): value for name, schema in schemas.items() for key, value in flatten(schema).items()}
-    for path, item in (entry for document in documents for entry in document["paths"].items()):
-        # Coxswain serves the deprecated watch paths, but does not list them.
-        if "/watch/" not in path:
-            out |= {(path, method): one["operationId"] for method, one in item.items() if method != "parameters"}
+def without_cbor(media_types: list[str]) -> list[str]:
+    return sorted(name for name in media_types if "cbor" not in name)
+
+
+def body_of(body: dict[str, Any]) -> Any:
+    """The schema in v2, and that of each media type in v3."""
+    content = body.get("content", {})
+    return body.get("schema") or {name: content[name]["schema"] for name in without_cbor(list(content))}
+
+
+def operation_facts(document: dict[str, Any], item: dict[str, Any], operation: dict[str, Any]) -> dict[str, Any]:
+    out = {
+        key: operation.get(key)
+        for key in ("operationId", "tags", "x-kubernetes-action", "x-kubernetes-group-version-kind")
+    }
+    out |= {key: without_cbor(operation.get(key, [])) for key in ("consumes", "produces")}
+    out |= {f"response {code}": body_of(response) for code, response in operation["responses"].items()}
+    if body := operation.get("requestBody"):
+        out["body"] = body_of(body), body.get("required")
+    for one in item.get("parameters", []) + operation.get("parameters", []):
+        parameter = document["parameters"][one["$ref"].rpartition("/")[2]] if "$ref" in one else one
+        schema = parameter.get("schema", parameter)
+        if parameter["name"] not in GATED_PARAMETERS:
+            out[f"{parameter['in']} {parameter['name']}"] = (
+                schema.get("type") or schema["$ref"],
+                parameter.get("required"),
+            )
     return out
+
+
+def facts_of(documents: list[dict[str, Any]], schemas: dict[str, Any], roots: list[str]) -> dict[tuple[str, ...], Any]:
+    out = {(name, *key): value for name, schema in schemas.items() for key, value in flatten(schema).items()}
+    for document in documents:
+        for path, item in document["paths"].items():
+            # Coxswain serves the deprecated watch paths, but does not list them.
+            if "/watch/" not in path and path.startswith(tuple(f"/{root}/" for root in roots)):
+                for method in item.keys() - {"parameters"}:
+                    out |= {
+                        (path, method, key): value
+                        for key, value in operation_facts(document, item, item[method]).items()
+                    }
+    return out
+
+
+def count_differences(title: str, expected: dict[tuple[str, ...], Any], found: dict[tuple[str, ...], Any]) -> int:
+    different = [key for key in sorted(expected | found) if expected.get(key) != found.get(key)]
+    for key in different:
+        print(title, *key, f"is {found.get(key)}, expected {expected.get(key)}")
+    print(f"{title}: {len(expected)} values, {len(different)} different")
+    return len(different)
 
 
 def main():
@@ -91,11 +137,19 @@ def main():
     if sys.argv[1:] == ["--record"]:
         return record(schemas)
     served = [api.expect(200, "GET", f"/openapi/v3/{path}") for path in paths]
-    expected, found = facts_of(documents, schemas), facts_of(served, schemas_of(served))
-    different = [key for key in sorted(expected | found) if expected.get(key) != found.get(key)]
-    for key in different:
-        print(*key, f"is {found.get(key)}, expected {expected.get(key)}")
-    print(f"{len(expected)} values, {len(different)} different")
+    different = count_differences(
+        "v3", facts_of(documents, schemas, paths), facts_of(served, schemas_of(served), paths)
+    )
+    theirs, ours = (
+        json.loads((source / "api/openapi-spec/swagger.json").read_text()),
+        api.expect(200, "GET", "/openapi/v2"),
+    )
+    # Upstream's file also has the beta and alpha versions.
+    definitions = {name: schema for name, schema in theirs["definitions"].items() if name in schemas}
+    add_enums(definitions, source)
+    different += count_differences(
+        "v2", facts_of([theirs], definitions, paths), facts_of([ours], ours["definitions"], paths)
+    )
     return bool(different)
 
 

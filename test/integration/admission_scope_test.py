@@ -236,6 +236,17 @@ def limit_ranges_apply_to_the_final_pod():
             becomes(403, "POST", NS + "/pods?dryRun=All", pod("c", small))
 
 
+def a_limit_range_checks_only_a_changed_size_of_a_pvc() -> None:
+    claims = NS + "/persistentvolumeclaims"
+    spec = {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "5Gi"}}}
+    api.expect(201, "POST", claims, named("older", spec=spec))
+    with created(
+        NS + "/limitranges", named("l", spec={"limits": [{"type": "PersistentVolumeClaim", "max": {"storage": "1Gi"}}]})
+    ):
+        becomes(403, "POST", claims + "?dryRun=All", named("newer", spec=spec))
+        api.expect(200, "PATCH", claims + "/older", {"metadata": {"labels": {"a": "b"}}})
+
+
 @contextlib.contextmanager
 def mutating_pods(expression):
     if not api.answers(ADMISSION + "/mutatingadmissionpolicies"):
@@ -266,6 +277,7 @@ main(
         parameters_are_converted,
         a_failed_conversion_hides_nothing_from_a_policy,
         limit_ranges_apply_to_the_final_pod,
+        a_limit_range_checks_only_a_changed_size_of_a_pvc,
         the_service_account_of_the_final_pod_must_exist,
     ]
 )

@@ -34,6 +34,26 @@ subsets: [{addresses: [{ip: 192.0.2.7}], ports: [{port: 5432}]}]
 def an_aggregated_role_holds_its_parts():
     c.kubectl("apply", "-f", "-", stdin=ROLES)
     eventually("the part's rules", lambda: c.kubectl_json("get", "clusterrole", "all-of-it")["rules"][0]["resources"] == ["pods"])
+    entries = c.kubectl_json("get", "clusterrole", "all-of-it", "--show-managed-fields")["metadata"]["managedFields"]
+    equal([(e["manager"], e["operation"]) for e in entries if "f:rules" in e["fieldsV1"]], [("clusterrole-aggregation-controller", "Apply")])
+    c.kubectl("delete", "clusterrole", "a-part")
+    eventually("no rules", lambda: not c.kubectl_json("get", "clusterrole", "all-of-it").get("rules"))
+
+
+def a_parallel_stateful_set_shrinks_although_its_quota_is_full() -> None:
+    template = {"metadata": {"labels": {"a": "b"}}, "spec": {"containers": [{"name": "c", "image": "web:1"}], "terminationGracePeriodSeconds": 0}}
+    spec = {"replicas": 4, "podManagementPolicy": "Parallel", "selector": {"matchLabels": {"a": "b"}}, "template": template}
+    kubectl = lambda *args, **how: c.kubectl("-n", "tight", *args, **how)
+    pods = lambda: kubectl("get", "pods", "-o", "name").split()
+    kubectl("create", "namespace", "tight")
+    kubectl("create", "-f", "-", stdin=json.dumps({"apiVersion": "apps/v1", "kind": "StatefulSet", "metadata": {"name": "s"}, "spec": spec}))
+    eventually("four pods", lambda: len(pods()) == 4, seconds=60)
+    kubectl("create", "quota", "q", "--hard=pods=3")
+    eventually("the quota counts", lambda: kubectl("get", "quota", "q", "-o", "jsonpath={.status.used.pods}") == "4", seconds=60)
+    kubectl("delete", "pod", "s-0")
+    kubectl("scale", "statefulset", "s", "--replicas=2")
+    eventually("two pods", lambda: pods() == ["pod/s-0", "pod/s-1"], seconds=60)
+    kubectl("delete", "statefulset", "s", "--cascade=foreground")
 
 
 def endpoints_made_by_hand_reach_proxies():
@@ -86,5 +106,6 @@ def objects_that_lie_there_as_json_are_served():
     contains(c.kubectl("get", "crd", "olds.example.com"), "olds")
 
 
-main([an_aggregated_role_holds_its_parts, endpoints_made_by_hand_reach_proxies, a_drain_waits_for_the_budget_and_ends,
+main([an_aggregated_role_holds_its_parts, a_parallel_stateful_set_shrinks_although_its_quota_is_full,
+      endpoints_made_by_hand_reach_proxies, a_drain_waits_for_the_budget_and_ends,
       a_watch_goes_on_after_its_master_was_killed, objects_that_lie_there_as_json_are_served])

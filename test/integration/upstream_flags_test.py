@@ -201,6 +201,8 @@ def kubespray_with_a_short_startup_grace_period():
     with server("kubespray", installers.KUBESPRAY, "--node-startup-grace-period=1ms", "--node-monitor-grace-period=2s"):
         create("v1", "Node", "silent", {})
         eventually("it counts as lost", lambda: "NodeStatusNeverUpdated" in str(get("node", "silent")))
+        silent = get("node", "silent")
+        equal(silent["status"]["conditions"][0]["lastHeartbeatTime"], silent["metadata"]["creationTimestamp"])
 
 
 def talos_with_its_tls_versions():

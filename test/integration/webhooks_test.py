@@ -20,6 +20,9 @@ def patching(patch):
 class Server(Json):
     """What it answers stands in the path."""
 
+    def say(self, thing: object, status: int = 200) -> None:
+        super().say(thing, 202 if self.path.startswith("/nothing") else status)
+
     def answer(self, path, review):
         request = review["request"]
         path, _, query = path.partition("?")
@@ -38,6 +41,12 @@ class Server(Json):
         elif what == "null":
             patch = [{"op": "add", "path": "/" + word, "value": None}]
             answer |= patching(patch)
+        elif what == "nothing":
+            answer |= patching(None)
+        elif what == "valueless":
+            answer |= patching([{"op": "add", "path": "/data"}])
+        elif what == "garbage":
+            answer |= patching({"op": "add"})
         elif what == "deny":
             answer |= {"allowed": False, "status": {"message": word, "code": 403}}
         elif what == "warn":
@@ -117,6 +126,14 @@ def a_null_of_theirs_is_judged_by_the_schema():
     configure("Mutating", "a", hook("/null/text", rules=[{"operations": ["CREATE"], "apiGroups": ["example.com"], "apiVersions": ["v1"], "resources": ["notes"]}]))
     _, out = c.kubectl("create", "-f", "-", stdin=json.dumps({"apiVersion": "example.com/v1", "kind": "Note", "metadata": {"name": "n"}, "text": "t"}), check=False)
     contains(out, 'text in body must be of type string: "null"')
+    clear()
+
+
+def what_go_servers_send_is_understood() -> None:
+    """A nil slice is null, and `omitempty` drops a null value. A patch that is no list fails the call."""
+    configure("Mutating", "go", hook("/nothing"), hook("/valueless"), hook("/garbage", failurePolicy="Ignore"))
+    equal(json.loads(create("go", "-o", "json")).get("data"), None)
+    equal([one["path"] for one in seen], ["/nothing", "/valueless", "/garbage"])
     clear()
 
 
@@ -262,6 +279,7 @@ main([
     who_asks_for_it_is_called_again_when_others_changed_the_object,
     what_the_server_derives_comes_after_them,
     a_null_of_theirs_is_judged_by_the_schema,
+    what_go_servers_send_is_understood,
     validating_ones_refuse_and_warn,
     only_what_is_selected_is_shown,
     one_that_fails_holds_up_only_whom_it_should,

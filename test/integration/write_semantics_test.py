@@ -285,6 +285,53 @@ def unusual_requests_are_accepted():
         contains(api.guest.expect(403, "GET", MAPS, Authorization=header)["message"], "system:anonymous")
 
 
+def an_exported_version_does_not_prevent_a_creation() -> None:
+    exported = {"metadata": {"name": "exported", "resourceVersion": "5"}}
+    api.expect(201, "PUT", "/apis/coordination.k8s.io/v1/namespaces/default/leases/exported", exported)
+    body = json.dumps({"apiVersion": "v1", "kind": "ConfigMap", **exported})
+    equal(api.request("PATCH", MAPS + "/exported?fieldManager=a", body, "application/apply-patch+yaml")[0], 201)
+
+
+def a_body_of_another_kind_gets_upstreams_words() -> None:
+    contains(
+        api.expect(400, "POST", MAPS, named("a", apiVersion="v1", kind="Pod"))["message"],
+        'Pod in version "v1" cannot be handled as a ConfigMap',
+    )
+    contains(
+        api.request("POST", MAPS, "kind: Pod", "application/json")[1]["message"],
+        "the object provided is unrecognized (must be of type ConfigMap)",
+    )
+    text_for_a_map = api.request(
+        "PATCH", NS, {"metadata": {"labels": "text"}}, "application/strategic-merge-patch+json"
+    )
+    contains(text_for_a_map[1]["message"], "cannot restore map from string")
+
+
+def a_scale_outside_the_schema_is_pruned() -> None:
+    scale = {"specReplicasPath": ".spec.replicas", "statusReplicasPath": ".status.replicas"}
+    crd = define("Gear")
+    patch = [{"op": "add", "path": "/spec/versions/0/subresources", "value": {"scale": scale}}]
+    eventually(
+        "it has the subresource", lambda: api.request("PATCH", crd, patch, "application/json-patch+json")[0] == 200
+    )
+    gear = named("a", apiVersion="a.test/v1", kind="Gear")
+    gear["metadata"]["finalizers"] = ["a.test/keep"]
+    eventually("it is served", lambda: api.expect(201, "POST", "/apis/a.test/v1/gear", gear))
+    wanted = named("a", apiVersion="autoscaling/v1", kind="Scale", spec={"replicas": 2})
+    eventually("it is scaled", lambda: api.expect(200, "PUT", "/apis/a.test/v1/gear/a/scale", wanted))
+    equal(api.expect(200, "GET", "/apis/a.test/v1/gear/a").get("spec"), None)
+
+
+def a_terminating_crd_offers_no_writes() -> None:
+    api.expect(200, "DELETE", CRDS + "/gear.a.test")
+
+    def verbs() -> list[str]:
+        resources = api.expect(200, "GET", "/apis/a.test/v1")["resources"]
+        return next(one["verbs"] for one in resources if one["name"] == "gear")
+
+    eventually("discovery follows", lambda: verbs() == ["delete", "deletecollection", "get", "list", "watch"])
+
+
 def static_names_and_unconditional_updates_are_rejected_1_37():
     api.expect(422, "POST", ADMISSION + "/validatingwebhookconfigurations", named("a.static.k8s.io"))
     bundles = "/apis/certificates.k8s.io/v1/clustertrustbundles"
@@ -409,6 +456,10 @@ main(
         a_crd_with_a_very_wrong_status_can_be_deleted,
         invalid_requests_are_rejected,
         unusual_requests_are_accepted,
+        an_exported_version_does_not_prevent_a_creation,
+        a_body_of_another_kind_gets_upstreams_words,
+        a_scale_outside_the_schema_is_pruned,
+        a_terminating_crd_offers_no_writes,
         static_names_and_unconditional_updates_are_rejected_1_37,
         only_device_selectors_have_cel_bind,
         a_webhook_kubeconfig_can_have_a_password,

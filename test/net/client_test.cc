@@ -286,6 +286,31 @@ TEST(OpenConnections, LoseTheirIdentityWhenTheCertificateExpires) {
     EXPECT_GT(std::chrono::steady_clock::now() - issued, base::Millis(900));
 }
 
+// test/dialects/ compares the rules with Go's. This shows that a handshake applies them.
+TEST(ClientTls, VerifiesAServerAsGoDoes) {
+    const std::string request = "openssl req -x509 -nodes -subj /CN=hook.test ";
+    const std::string leaf = " -config /dev/null -CA go-ca.crt -CAkey go-ca.key"
+                             " -addext subjectKeyIdentifier=none -addext authorityKeyIdentifier=none";
+    const std::string curve = "-newkey ec -pkeyopt ec_paramgen_curve:P-256";
+    shell("cd " + pki().dir + " && exec 2>&1; " + request + curve + " -keyout go-ca.key -out go-ca.crt; " +
+          request + curve + leaf + " -addext subjectAltName=DNS:hook.test -keyout twin.key -out twin.crt; " +
+          request + curve + leaf + " -keyout nameless.key -out nameless.crt");
+    const auto call = [](const std::string& name) {
+        ServerOptions o;
+        o.tls.emplace().certificate = PemSource::from_file(pki().dir + "/" + name + ".crt");
+        o.tls->key = PemSource::from_file(pki().dir + "/" + name + ".key");
+        TestServer s(o);
+        ClientOptions co;
+        co.endpoint = s.endpoint();
+        co.tls.emplace().ca = PemSource::from_file(pki().dir + "/go-ca.crt");
+        co.tls->server_name = "hook.test";
+        return LoopClient(s.loop, co).text("/hello");
+    };
+    // As knative.dev/pkg makes it: with its CA's subject, and without key identifiers.
+    EXPECT_EQ(call("twin"), "hello\n");
+    EXPECT_THAT(call("nameless"), HasSubstr("not among the certificate's subject alternative names"));
+}
+
 TEST(HttpClient, ChecksTheServersCertificate) {
     ServerOptions o;
     o.tls = server_tls(ClientAuth::kRequire);

@@ -67,6 +67,18 @@ TEST(Pki, AnEd25519CaSigns) {
               prefix + "-ann.crt: OK\n");
 }
 
+TEST(Pki, ACaWithoutAKeyIdentifierSigns) {
+    const std::string prefix = pki().dir + "/plain";
+    shell("openssl req -x509 -newkey ed25519 -nodes -subj /CN=ca -addext subjectKeyIdentifier=none"
+          " -addext authorityKeyIdentifier=none -keyout " + prefix + ".key -out " + prefix + ".crt 2>&1");
+    const auto issued = issue_certificate(read_key_pair(prefix).value(), {.common_name = "ann"});
+    ASSERT_TRUE(issued) << issued.error().message;
+    ASSERT_TRUE(write_key_pair(*issued, prefix + "-ann"));
+    const std::string text = shell("openssl x509 -noout -text -in " + prefix + "-ann.crt");
+    EXPECT_NE(text.find("Key Usage"), std::string::npos);
+    EXPECT_EQ(text.find("Key Identifier"), std::string::npos);
+}
+
 TEST(Pki, KeepsACommonNameOfMoreThan64Characters) {
     CertificateSpec spec;
     spec.common_name = "system:node:" + std::string(253, 'n');

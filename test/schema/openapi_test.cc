@@ -149,6 +149,8 @@ PathItem head 7 Operation
 PathItem patch 8 Operation
 PathItem parameters 9 ParametersItem *
 Operation tags 1 string *
+Operation produces 6 string *
+Operation consumes 7 string *
 Operation operation_id 5 string
 Operation parameters 8 ParametersItem *
 Operation responses 9 Responses

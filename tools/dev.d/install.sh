@@ -111,6 +111,7 @@ need_node_package() { need gcc libseccomp-dev pkg-config @go; packaging/node/bui
 need_linters() { need clang-22 clang-tidy-22 libbenchmark-dev mypy @formatters; }
 need_sanitizers() { need "libclang-rt-$LLVM-dev" "llvm-$LLVM"; }
 need_kubernetes() { from_conda kubernetes kubelet kubernetes-server=1.34.3; }
+need_kubernetes_client() { from_conda kubernetes-client kubectl-convert kubernetes-client=1.34.3; }
 need_seaweedfs() { from_conda seaweedfs weed seaweedfs; }
 
 need_compiler() {

@@ -40,6 +40,14 @@ def installed(package, version, name=None):
     return next(directory.iterdir())
 
 
+def built(source: pathlib.Path, package: str, name: str) -> pathlib.Path:
+    """Builds a package of the Go module in `source`, or of one that it requires. It writes nothing to `source`."""
+    directory = CACHE / "built" / source.name
+    shutil.copytree(source, directory, dirs_exist_ok=True)
+    go("build", "-mod=mod", "-buildvcs=false", *QUICKLY, "-o", name, package, cwd=directory)
+    return directory / name
+
+
 def module(name, version):
     """A copy of a module's files, which may be written to."""
     directory = CACHE / "modules" / f"{name.replace('/', '+')}@{version}"

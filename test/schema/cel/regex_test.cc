@@ -39,6 +39,35 @@ TEST(Regex, SaysWhatIsWrongAsGoDoes) {
     }
 }
 
+TEST(Regex, CountsUnicodeClassesUpToGosLimit) {
+    const auto regex = Regex::compile(R"(^[\p{L}\p{N}]{1,1000}$)");
+    ASSERT_TRUE(regex.has_value());
+    std::string text;
+    for (int i = 0; i < 250; ++i)
+        text += "é世1a";
+    EXPECT_TRUE(regex->matches(text));
+    EXPECT_FALSE(regex->matches(text + "é"));
+    EXPECT_FALSE(regex->matches("é—"));
+}
+
+TEST(Regex, TakesEachInvalidByteForTheReplacementCharacter) {
+    EXPECT_EQ(Regex::compile(R"(\x{fffd}+.)")->find("é\xff\xc3世a"), "\xff\xc3世");
+}
+
+TEST(Regex, HasLimits) {
+    const auto fault = [](const std::string& pattern) {
+        const auto regex = Regex::compile(pattern);
+        return regex ? "" : regex.error().message.substr(0, regex.error().message.find(": `"));
+    };
+    EXPECT_EQ(fault(std::string(999, '(') + "a" + std::string(999, ')')), "");
+    EXPECT_EQ(fault(std::string(1000, '(') + "a" + std::string(1000, ')')),
+              "error parsing regexp: expression nests too deeply");
+    std::string classes;
+    for (int i = 0; i < 800; ++i)
+        classes += R"(\pL)";
+    EXPECT_EQ(fault("[" + classes + "]"), "error parsing regexp: expression too large");
+}
+
 // What takes a backtracking matcher for ever.
 TEST(Regex, TakesLinearTime) {
     EXPECT_FALSE(Regex::compile("^(a+)+$")->matches(std::string(100'000, 'a') + "b"));
