@@ -29,7 +29,7 @@ class Budgets {
     bool take(const PodInfo& pod) {
         bool allowed = true;
         for (auto& one : of(pod.namespace_name())) {
-            if (pod.labels().empty() || !one.selector.matches(pod.labels()) ||
+            if (!one.selector.matches(pod.labels()) ||
                 one.budget->status().disruptedpods().contains(pod.pod->metadata().name()))
                 continue;
             taken_.push_back(&one);

@@ -50,6 +50,8 @@ def copy_suite(root: pathlib.Path) -> None:
     for path in (root / "test/fixtures").rglob("*"):
         if path.is_file() and path.read_bytes().startswith(b"#!"):
             path.chmod(0o755)
+    (root / "_output").mkdir()
+    (root / "_output/bin").symlink_to(CLIENTS)
     # One test would download a file that is here too.
     script = root / "test/cmd/generic-resources.sh"
     script.write_text(re.sub(r"https://raw\S+/(hack/\S+)", r"\1", script.read_text()))
