@@ -29,7 +29,7 @@ class Budgets {
     bool take(const PodInfo& pod) {
         bool allowed = true;
         for (auto& one : of(pod.namespace_name())) {
-            if (pod.labels().empty() || !one.selector.matches(pod.labels()) ||
+            if (!one.selector.matches(pod.labels()) ||
                 one.budget->status().disruptedpods().contains(pod.pod->metadata().name()))
                 continue;
             taken_.push_back(&one);
@@ -57,7 +57,7 @@ class Budgets {
         objects_.each_in<Budget>(namespace_name, [&out](const Budget& budget) {
             if (!budget.spec().has_selector()) return;
             auto selector = api::LabelSelector::from(budget.spec().selector());
-            if (selector && !selector->empty())
+            if (selector)
                 out.push_back(
                     {&budget, std::move(*selector), budget.status().disruptionsallowed()});
         });

@@ -12,8 +12,8 @@
 namespace api::cel {
 namespace {
 
-// The steps and bytes of compiling an atom. A Unicode class has hundreds of byte ranges.
-constexpr std::int64_t kAtomSteps = 4, kAtomBytes = 32, kAtomsPerUnicodeClass = 1000;
+// The steps and bytes of compiling an atom. A Unicode class has hundreds of ranges.
+constexpr std::int64_t kAtomSteps = 4, kAtomBytes = 32, kAtomsPerUnicodeClass = 10;
 // At worst, a match tries each atom at each byte. So many of those tries are a step.
 constexpr std::int64_t kTriesPerStep = 64;
 // Matching can add a state for each byte of input, up to the engine's own limit.
