@@ -1,7 +1,9 @@
 #include "hosts/engine/host_change.h"
 
+#include <fmt/format.h>
 #include <unistd.h>
 
+#include <ctime>
 #include <filesystem>
 
 #include "base/bytes.h"
@@ -27,6 +29,24 @@ base::Status prepare_host(MasterHost& host, const HostChange& change, HostRecord
     return write_host_record(directory, record);
 }
 
+std::string subject_of(const HostOptions& o, const std::string& arguments) {
+    return base::hex_encode(
+        base::sha256(fmt::format("{} {} {} {} {} {} {} {}", o.name, o.address, o.state, o.api_port,
+                                 o.client_port, o.peer_port, int(o.role), arguments)));
+}
+
+// Since the interruption, someone may have put real data there.
+base::Status discard_interrupted(const std::string& directory, const HostRecord& record) {
+    const std::string data = record.state + "/data";
+    const std::string kept = fmt::format("{}-{}", data, std::time(nullptr));
+    if (std::error_code ec; std::filesystem::exists(data + "/db", ec)) {
+        if (std::rename(data.c_str(), kept.c_str()) != 0)
+            return base::errno_error(errno, data + " has a database; empty it, or move it away");
+        say("moved {} to {}; delete it unless you have put that data there", data, kept);
+    }
+    return MasterHost::discard(directory, record.state);
+}
+
 }  // namespace
 
 base::Result<std::unique_ptr<base::PlaceInUse>> lock_host(const std::string& directory) {
@@ -39,22 +59,25 @@ base::Result<std::unique_ptr<base::PlaceInUse>> lock_host(const std::string& dir
                              "; wait for it to end");
 }
 
-base::Result<std::optional<MasterHost>> run_host_change(const std::string& directory,
+base::Result<std::optional<MasterHost>> run_host_change(const HostOptions& options,
                                                         const HostChange& change, bool dry_run) {
+    const std::string& directory = options.directory;
     TRY(const auto lock, dry_run ? nullptr : lock_host(directory));
-    const HostRecord record{change.command,
-                            change.creates ? base::hex_encode(base::sha256(*change.creates)) : ""};
+    const HostRecord record{.command = change.command,
+                            .subject = change.creates ? subject_of(options, *change.creates) : "",
+                            .adds_worker = change.adds_worker};
     const HostRecord earlier = read_host_record(directory).value_or(HostRecord());
     const bool resumes = change.creates && earlier.is_prepared && MasterHost::open(directory) &&
                          earlier.command == record.command && earlier.subject == record.subject;
-    const bool discards = change.creates && earlier.has_incomplete_files();
+    const bool discards = earlier.has_incomplete_files();
+    if (discards && !change.creates) return earlier.error();
     if (resumes || discards) {
         say("an interrupted {} has {}", earlier.command,
             resumes ? "prepared this node, so only its start remains"
                     : "left incomplete files, which are removed first");
         if (dry_run) return {std::nullopt};
     }
-    if (discards) TRY_VOID(MasterHost::discard(directory, earlier.state));
+    if (discards) TRY_VOID(discard_interrupted(directory, earlier));
     TRY(MasterHost planned, resumes ? MasterHost::open(directory) : change.plan());
     if (dry_run) return {std::nullopt};
     if (!resumes) TRY_VOID(prepare_host(planned, change, record));

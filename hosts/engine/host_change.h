@@ -17,9 +17,11 @@ inline constexpr const char* kInitCommand = "coxctl init";
 
 struct HostChange {
     std::string command;
-    // The arguments that decide which node it creates. If they are those of an interrupted run
-    // that has prepared its node, only `finish` runs. Nullopt if it needs an existing node.
+    // The arguments, beside the HostOptions, that decide which node it creates. If all are those of
+    // an interrupted run that has prepared its node, only `finish` runs. Nullopt if it needs an
+    // existing node.
     std::optional<std::string> creates;
+    bool adds_worker = false;  // in `finish`
     // Checks the preconditions, changes nothing, and prints the steps of a dry run.
     std::function<base::Result<MasterHost>()> plan;
     // All but the start. If it fails or is interrupted, the files of a new node are removed.
@@ -29,7 +31,7 @@ struct HostChange {
 };
 
 // Returns the node, or nullopt after a dry run.
-base::Result<std::optional<MasterHost>> run_host_change(const std::string& directory,
+base::Result<std::optional<MasterHost>> run_host_change(const HostOptions& options,
                                                         const HostChange& change, bool dry_run);
 // Ends the recorded operation, if there is one. The node must be ready.
 base::Status conclude_host_change(const MasterHost& host);

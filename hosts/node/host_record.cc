@@ -10,8 +10,12 @@
 namespace tools {
 
 std::string HostRecord::cure() const {
-    return is_prepared ? "Unless it is still running, run coxctl start."
-                       : "Unless it is still running, repeat that command.";
+    return is_prepared && !adds_worker ? "Unless it is still running, run coxctl start."
+                                       : "Unless it is still running, repeat that command.";
+}
+
+base::Error HostRecord::error() const {
+    return {base::Code::kFailedPrecondition, command + " has not finished on this host. " + cure()};
 }
 
 std::optional<HostRecord> read_host_record(const std::string& directory) {

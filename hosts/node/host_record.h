@@ -18,12 +18,15 @@ struct HostRecord {
     std::string state;  // the state directory
     // Only the start remains. Until then, the files of a new node are incomplete and unused.
     bool is_prepared = false;
+    bool adds_worker = false;  // which `coxctl start` would not do
 
     bool has_incomplete_files() const { return !subject.empty() && !is_prepared; }
     // The sentence that says how to continue.
     std::string cure() const;
+    // FailedPrecondition, with that cure.
+    base::Error error() const;
 };
-BOOST_DESCRIBE_STRUCT(HostRecord, (), (command, subject, state, is_prepared))
+BOOST_DESCRIBE_STRUCT(HostRecord, (), (command, subject, state, is_prepared, adds_worker))
 
 // Nullopt if there is none. A new node that has run counts as prepared, whoever has started it.
 std::optional<HostRecord> read_host_record(const std::string& directory);

@@ -81,6 +81,13 @@ base::Status remove_member(const Target& store, std::uint64_t id) {
                    : "the other members would have no quorum, see coxctl doctor");
 }
 
+bool was_removed(const MasterHost& host) {
+    const auto others = host_target(host, host.known_voters());
+    const auto list = others ? current_members(*others) : others.error();
+    return list && list->find(&ClusterNode::name, host.name()) == nullptr &&
+           list->find(&ClusterNode::peer_url, host.peer_url()) == nullptr;
+}
+
 base::Status confirm_address(const MasterHost& host) {
     TRY(const Target store, host_target(host));
     TRY(const auto list, current_members(store));

@@ -48,6 +48,8 @@ auto call_despite(const base::Error& transient, base::Millis patience, const Tar
 }
 
 base::Status remove_member(const Target& store, std::uint64_t id);
+// Whether a quorum of the other voters lists no member with this host's name or address.
+bool was_removed(const MasterHost& host);
 // NotFound until the cluster lists this host's member at its current URLs.
 base::Status confirm_address(const MasterHost& host);
 

@@ -20,6 +20,8 @@ struct JoinOptions {
     bool dry_run = false;  // say what would be done
     // A last check before the member is added, with its files written and the cluster's API.
     std::function<base::Status(const MasterHost&, const ApiEndpoint&)> check{};
+    // Sets up this host's worker once its node is ready. May be null.
+    std::function<base::Status(const MasterHost&)> add_worker{};
 };
 
 // `options.api` as a URL with a port.

@@ -208,8 +208,7 @@ base::Status MasterHost::start() const {
     // Without its data, it would found an empty cluster.
     if (const auto record = read_host_record(options_.directory);
         record && record->has_incomplete_files())
-        return base::Error(base::Code::kFailedPrecondition,
-                           record->command + " has not finished on this host. " + record->cure());
+        return record->error();
     TRY_VOID(start_server());
     TRY(const Config values, config());
     return set_vip_service(serves_api() && !values.store.vip.empty());

@@ -246,9 +246,8 @@ base::Result<std::optional<MasterHost>> join_host(const JoinOptions& options) {
     ApiEndpoint api;
     std::unique_ptr<ClusterLock> lock;
     // Not the token, which may have expired since an interrupted run.
-    HostChange change{is_standby ? "coxctl standby" : "coxctl join",
-                      fmt::format("{} {} {} {}", options.ca_hash, wanted.name, wanted.address,
-                                  int(options.role))};
+    HostChange change{is_standby ? "coxctl standby" : "coxctl join", options.ca_hash,
+                      options.add_worker != nullptr};
     change.plan = [&]() -> base::Result<MasterHost> {
         TRY(const MasterHost host, MasterHost::plan(wanted, {}, url));
         TRY(api, verify_cluster(options));
@@ -261,13 +260,19 @@ base::Result<std::optional<MasterHost>> join_host(const JoinOptions& options) {
         TRY(lock, enter_cluster(host, options, api, repeats));
         return {};
     };
-    change.finish = [&](const MasterHost& host, bool /*resumes*/) -> base::Status {
+    change.finish = [&](const MasterHost& host, bool resumes) -> base::Status {
+        if (resumes && was_removed(host))
+            return base::Error(base::Code::kFailedPrecondition,
+                               "its member has been removed meanwhile; run coxctl leave --force "
+                               "here, and join again with a new token");
         TRY_VOID(host.start());
         TRY_VOID(wait_until_known(host));
-        return is_standby ? wait_until_it_follows(host, kReadyTimeout)
-                          : host.wait_ready(kReadyTimeout);
+        TRY_VOID(is_standby ? wait_until_it_follows(host, kReadyTimeout)
+                            : host.wait_ready(kReadyTimeout));
+        lock = nullptr;
+        return options.add_worker ? options.add_worker(host) : base::Status();
     };
-    return run_host_change(wanted.directory, change, options.dry_run);
+    return run_host_change(wanted, change, options.dry_run);
 }
 
 }  // namespace tools

@@ -49,14 +49,6 @@ base::Result<std::uint64_t> member_to_remove(const MasterHost& host, const Leave
     return own->id;
 }
 
-// As after an interrupted run, or `coxctl member remove`.
-bool was_removed(const MasterHost& host) {
-    const auto others = host_target(host, host.known_voters());
-    const auto list = others ? current_members(*others) : others.error();
-    return list && list->find(&ClusterNode::name, host.name()) == nullptr &&
-           list->find(&ClusterNode::peer_url, host.peer_url()) == nullptr;
-}
-
 // By its own member's list, or else by the last one that the member saved. A host that has not
 // finished joining or migrating has neither.
 bool is_only_voter(const MasterHost& host) {

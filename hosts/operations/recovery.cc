@@ -117,7 +117,7 @@ base::Status start_successor(const MasterHost& host, bool /*resumes*/) {
 
 base::Status run_recovery(HostChange change, const RecoveryOptions& flags) {
     change.finish = start_successor;
-    TRY(const auto host, run_host_change(flags.host.directory, change, flags.dry_run));
+    TRY(const auto host, run_host_change(flags.host, change, flags.dry_run));
     if (!host) return {};
     say("ready: {}", host->api_url());
     if (host->config().value_or(Config()).store.vip.empty())

@@ -81,7 +81,7 @@ base::Status share_with(unsigned group, const std::string& directory) {
 std::string stamp_of(const fs::path& path) {
     std::string out;
     for (const fs::path& file : entries_of(path))
-        if (std::error_code ec; !fs::is_directory(file, ec)) out += stamp_of(file);
+        out += stamp_of(file);
     struct stat info {};
     if (::stat(path.c_str(), &info) != 0 || S_ISDIR(info.st_mode)) return out;
     return fmt::format("{} {} {} {}.{}\n", path.string(), info.st_ino, info.st_size,

@@ -26,7 +26,7 @@ class Supervisor {
     std::map<std::string, SupervisedDaemon> daemons_;
 };
 
-// Changes whenever the file does, or a file in the directory.
+// Changes whenever the file does, or a file below the directory.
 std::string stamp_of(const std::filesystem::path& path);
 // Creates its directory too. An unchanged file keeps its stamp.
 base::Status update_file(const std::filesystem::path& path, const std::string& content);

@@ -93,7 +93,8 @@ base::Status stop_pods(const WorkerView& view) {
     if (view.config.runtime_socket.empty()) {
         // It has not run since the boot.
         if (entries_of(std::string(kWorkerRun) + "/containerd").empty()) return {};
-        TRY_VOID(Supervisor().keep_running(plan_containerd(view), view.host));
+        // It may run despite an error, such as a rejected drop-in.
+        (void)Supervisor().keep_running(plan_containerd(view), view.host);
     }
     const std::string socket = view.config.runtime();
     base::Status done = retry_for(base::Millis(30'000), [&]() -> base::Status {

@@ -32,6 +32,7 @@ def a_second_init_completes_the_first() -> None:
     kill_when(a, INIT, lambda: is_prepared(a))
     key = a.read("cluster.key")
     a.fails("init", *a.where, "--set=event-ttl: 2h", reason="already a control-plane node")
+    a.fails(*INIT, *a.where, "--state-dir", ROOT / "elsewhere", reason="already a control-plane node")
     contains(a.create(*INIT, errors=True), "only its start remains")
     equal(a.read("cluster.key"), key)
     a.is_healthy()
@@ -46,10 +47,12 @@ def a_join_that_has_not_added_its_member_begins_again_with_the_same_token() -> N
     b.fails("leave", "--force", reason="another coxctl command is changing")
     process.kill()
     process.wait()
-    for command in ["start"], ["rollout", "resume"], ["doctor", "--timeout=1s"]:
+    for command in ["start"], ["rollout", "resume"], ["recover"], ["doctor", "--timeout=1s"]:
         b.fails(*command, reason="repeat that command")
     a.coxctl("del", LOCK)
+    (b.state / "data/db").mkdir(parents=True)
     contains(b.create(*join, errors=True), "left incomplete files")
+    equal(len(list(b.state.glob("data-*/db"))), 1, "a database that someone has put there")
     b.names(redundancy="two voting members")
 
 

@@ -114,7 +114,8 @@ base::Status plan_member_worker(const MasterHost& host, const Config& config,
 
 base::Status add_member_worker(const MasterHost& host) {
     if (!flags.is_worker) return {};
-    // An interrupted run has prepared the control plane.
+    // An interrupted run has prepared the control plane, and perhaps the worker.
+    if (!flags.has_planned_worker && has_worker(flags.host.directory)) return start_worker();
     if (!flags.has_planned_worker) {
         TRY(const Config config, host.config());
         const ApiEndpoint api{host.api_url(), host.api_tls()};
@@ -122,7 +123,8 @@ base::Status add_member_worker(const MasterHost& host) {
     }
     base::Status done = add_worker(flags.worker, host);
     if (!done && !has_worker(flags.host.directory))
-        say("the control plane runs; to retry, run here what coxctl token create --worker prints");
+        say("the control plane runs; to retry, repeat this command, or run here what coxctl token "
+            "create --worker prints");
     return done;
 }
 
@@ -273,20 +275,21 @@ base::Status init() {
             return valid.error().with_context("--api-address");
     hosts::Keyring keyring;
     HostChange change{kInitCommand,
-                      fmt::format("{} {} {} {} {}", flags.host.name, flags.host.address,
-                                  flags.snapshot, fmt::join(flags.api_names, ","),
-                                  fmt::join(flags.settings, "\n"))};
+                      fmt::format("{} {} {}", flags.snapshot, fmt::join(flags.api_names, ","),
+                                  fmt::join(flags.settings, "\n")),
+                      flags.is_worker};
     change.plan = [&] { return plan_first_host(&keyring); };
     change.prepare = [&](const MasterHost& host) { return write_first_host(host, keyring); };
     change.finish = [](const MasterHost& host, bool resumes) -> base::Status {
         base::Status ready = start_first_host(host);
-        if (ready || resumes) return ready;
+        // First, because the worker may fail.
+        if (ready && flags.is_worker) bind_administrators(host);
+        if (ready || resumes) return ready ? add_member_worker(host) : ready;
         (void)host.remove();
         return ready.error().with_context("init failed and was rolled back");
     };
-    TRY(const auto host, run_host_change(flags.host.directory, change, flags.dry_run));
+    TRY(const auto host, run_host_change(flags.host, change, flags.dry_run));
     if (!host) return {};
-    TRY_VOID(add_member_worker(*host));
     end_well(*host);
     say("back up {} to another host: restoring a snapshot and its Secrets requires it. Do so again "
         "after coxctl revoke keys or revoke node",
@@ -307,10 +310,9 @@ base::Status join() {
             TRY(const Config config, host.config());
             return plan_member_worker(host, config, &api);
         };
+    if (flags.is_worker) flags.join.add_worker = add_member_worker;
     TRY(const auto host, join_host(flags.join));
-    if (!host) return {};
-    TRY_VOID(add_member_worker(*host));
-    end_well(*host);
+    if (host) end_well(*host);
     return {};
 }
 

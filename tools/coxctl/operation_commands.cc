@@ -98,9 +98,7 @@ base::Status end_change(const MasterHost& host, const StoredSpec& stored,
 
 base::Status end_host_change(const MasterHost& host, const HostRecord& record,
                              const RolloutOptions& options) {
-    if (!options.resumes || !record.is_prepared)
-        return base::Error(base::Code::kFailedPrecondition,
-                           record.command + " has not finished on this host. " + record.cure());
+    if (!options.resumes || !record.is_prepared || record.adds_worker) return record.error();
     if (options.dry_run) return fmt::print("{}\n", host.describe_start()), base::Status();
     TRY(const auto lock, lock_host(host.files().directory()));
     TRY_VOID(host.start());
