@@ -24,6 +24,7 @@
 #include "base/log.h"
 #include "client/client_metrics.h"
 #include "apiserver/operations/apply.h"
+#include "api/codec/bounded.h"
 #include "api/codec/json.h"
 
 namespace apiserver {
@@ -356,7 +357,7 @@ class LocalClient final : public api::Client, public std::enable_shared_from_thi
     base::Task<api::ObjectPtr> do_apply(const api::ResourceInfo* resource, api::ForcedApply what,
                                         WriteContext write) {
         ApplyRequest request{resource, what.subresource, what.namespace_name, what.name, {}};
-        CO_TRY(request.configuration.value, api::parse_json(what.body));
+        CO_TRY(request.configuration.value, api::parse_json(what.body, api::response_budget()));
         request.configuration.manager = write.manager = what.manager;
         request.configuration.force = true;
         const AccessRequest creation =

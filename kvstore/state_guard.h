@@ -42,8 +42,9 @@ class StateGuard {
     template <class Serve>
     void pass(Serve serve) {
         if (!is_holding_) return serve(status());
-        hold(
-            [this, s = std::move(serve)](base::Status held) mutable { s(held ? status() : held); });
+        hold([this, s = std::move(serve)](const base::Status& held) mutable {
+            s(held ? status() : held);
+        });
     }
 
     // For a member that has ended in a process that goes on: status() is `why` from now on.

@@ -78,17 +78,17 @@ bool is_understood(const X509* certificate, int nid) {
 
 // The functions below return X509_V_OK, or the code of what is wrong.
 
-int check_alone(const X509* certificate, std::int64_t now_s) {
+int check_alone(const X509* certificate, const ChainUse& use) {
     const bool has_extensions = X509_get_version(certificate) == X509_VERSION_3;
     for (int i = 0; has_extensions && i < X509_get_ext_count(certificate); ++i)
         if (X509_EXTENSION* extension = X509_get_ext(certificate, i);
             X509_EXTENSION_get_critical(extension) != 0 &&
             !is_understood(certificate, OBJ_obj2nid(X509_EXTENSION_get_object(extension))))
             return X509_V_ERR_UNHANDLED_CRITICAL_EXTENSION;
-    const std::time_t now = now_s;
+    const std::time_t now = use.now_s;
     if (ASN1_TIME_cmp_time_t(X509_get0_notBefore(certificate), now) > 0)
         return X509_V_ERR_CERT_NOT_YET_VALID;
-    if (ASN1_TIME_cmp_time_t(X509_get0_notAfter(certificate), now) < 0)
+    if (ASN1_TIME_cmp_time_t(X509_get0_notAfter(certificate), now) < (use.is_exact ? 0 : 1))
         return X509_V_ERR_CERT_HAS_EXPIRED;
     return X509_V_OK;
 }
@@ -183,7 +183,7 @@ class ChainSearch {
             if (rsa_bits(one).value_or(0) > kMaxRsaBits) return X509_V_ERR_CERT_REJECTED;
         }
         if (rsa_bits(leaf).value_or(kMinRsaBits) < kMinRsaBits) return X509_V_ERR_EE_KEY_TOO_SMALL;
-        if (const int fault = check_alone(leaf, use_.now_s)) return fault;
+        if (const int fault = check_alone(leaf, use_)) return fault;
         if (!use_.host.empty() && !names_cover_host(alternative_names(leaf).get(), use_.host))
             return X509_V_ERR_HOSTNAME_MISMATCH;
         path_ = {leaf};
@@ -243,7 +243,7 @@ class ChainSearch {
             int fault = check_signature(path_.back(), issuer);
             if (fault == X509_V_OK)
                 fault = check_may_sign(issuer, are_trusted, std::ssize(path_) - 1);
-            if (fault == X509_V_OK) fault = check_alone(issuer, use_.now_s);
+            if (fault == X509_V_OK) fault = check_alone(issuer, use_);
             if (fault != X509_V_OK) {
                 fail(fault);
                 continue;

@@ -15,6 +15,7 @@ struct ChainUse {
     bool is_server = true;   // whether the leaf is a server's or a client's
     std::string host;        // the name or IP address that the leaf must have; "" for any
     std::int64_t now_s = 0;  // since 1970
+    bool is_exact = false;   // otherwise, it is some moment within that second
 };
 
 // Replaces X509_verify_cert(). `context` has the leaf, the intermediates that came with it, and

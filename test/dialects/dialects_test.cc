@@ -102,7 +102,8 @@ TEST(Dialects, Certificates) {
         const std::unique_ptr<X509_STORE_CTX, net::Free<X509_STORE_CTX_free>> context(
             X509_STORE_CTX_new());
         X509_STORE_CTX_init(context.get(), store.get(), sk_X509_value(sent.get(), 0), sent.get());
-        if (net::verify_certificate_chain(context.get(), {!in[2].empty(), in[2], kOracleTime}))
+        if (net::verify_certificate_chain(context.get(),
+                                          {!in[2].empty(), in[2], kOracleTime, true}))
             return json::value(true);
         return base::invalid_argument(
             X509_verify_cert_error_string(X509_STORE_CTX_get_error(context.get())));
