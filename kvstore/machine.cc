@@ -11,6 +11,7 @@
 #include "kvstore/mvcc/schema.h"
 #include "kvstore/mvcc/unfinished.h"
 #include "kvstore/operation_times.h"
+#include "kvstore/reserve.h"
 #include "raft/core/config.h"
 
 namespace kvstore {
@@ -100,6 +101,23 @@ bool takes_space(const pb::TxnRequest& txn) {
 bool takes_space(const Command& command) {
     return (command.has_put() && command.put().key() != kCompactionNote) ||
            (command.has_txn() && takes_space(command.txn())) || command.has_lease_grant();
+}
+
+// Whether each key that it puts must exist, because the transaction names its revision.
+bool only_updates(const pb::TxnRequest& txn) {
+    const auto must_exist = [&](const std::string& key) {
+        return std::ranges::any_of(txn.compare(), [&](const pb::Compare& compare) {
+            return compare.key() == key && compare.target() == pb::Compare::MOD &&
+                   compare.result() == pb::Compare::EQUAL && compare.mod_revision() != 0;
+        });
+    };
+    const auto adds_nothing = [](const pb::RequestOp& op) {
+        return op.has_request_range() || op.has_request_delete_range();
+    };
+    return std::ranges::all_of(txn.failure(), adds_nothing) &&
+           std::ranges::all_of(txn.success(), [&](const pb::RequestOp& op) {
+               return op.has_request_put() ? must_exist(op.request_put().key()) : adds_nothing(op);
+           });
 }
 
 std::string encoded(raft::Position applied) {
@@ -271,6 +289,9 @@ ApplyResult Machine::apply(const ApplyContext& context, std::string_view payload
             return base::invalid_argument("cannot decode the command in a Raft log entry");
         operation = command.op_case();
         TRY_VOID(admits(command, context.term));
+        if (!has_space_) reserve_.bytes -= std::ssize(payload);
+        if (command.delete_range().key() == kReserveKey)
+            reserve_ = {now_ms() + kReserveOpenMs, kReserveOpenBytes};
         if (!command.has_hash_check()) return run(command);
         // A view shows only what is committed, and members end their batches at different entries.
         end_of_batch({context.index, context.term});
@@ -396,8 +417,9 @@ bool Machine::has_space(std::uint64_t free_on_log) {
 
 bool Machine::frees_space(std::string_view payload) const {
     Command command;
-    return command.ParseFromArray(payload.data(), static_cast<int>(payload.size())) &&
-           !takes_space(command);
+    if (!command.ParseFromArray(payload.data(), static_cast<int>(payload.size()))) return false;
+    const bool fits_reserve = now_ms() < reserve_.until_ms && std::ssize(payload) <= reserve_.bytes;
+    return !takes_space(command) || (fits_reserve && command.has_txn() && only_updates(command.txn()));
 }
 
 bool Machine::takes_long(std::string_view payload) const {

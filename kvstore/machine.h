@@ -179,6 +179,11 @@ class Machine final : public StateMachine {
     // To be left free on the disk, beside what merging tables takes.
     std::uint64_t reserved_bytes_ = 0;
     bool has_space_ = true;
+    // What is left of the allowance for updates on a full disk (kvstore/reserve.h).
+    struct {
+        std::int64_t until_ms = 0;
+        std::int64_t bytes = 0;
+    } reserve_;
     DatabaseDirectory directory_;
     // Shared with snapshot readers and a sync under way, which may outlast its time in use.
     std::shared_ptr<Database> db_;

@@ -15,6 +15,8 @@
 #include "apiserver/registry/registry.h"
 #include "base/log.h"
 #include "kinds/kind_rules.h"
+#include "kvstore/errors.h"
+#include "kvstore/reserve.h"
 #include "schema/conversion/conversion.h"
 #include "schema/custom_resource.h"
 
@@ -138,11 +140,19 @@ base::Task<Removed> Registry::remove_stored(const api::ResourceInfo& resource,
         CO_TRY(current, co_await read_store(resource, removal.key));
         removal.is_fresh = true;
     }
+    bool has_opened_reserve = false;
     for (int attempt = 0; attempt < kMaxAttempts; ++attempt) {
         if (!current) co_return api::not_found(asked.qualified(), name);
         warn_of_deletion(resource, options.options, context);
         const std::int64_t revision = current->revision();
         auto result = co_await try_remove(&removal);
+        // This deletion may be what frees the disk, and its finalizers need updates too.
+        if (!result && result.error().message == kvstore::errors::no_space().message &&
+            !std::exchange(has_opened_reserve, true)) {
+            etcdserverpb::DeleteRangeRequest open;
+            open.set_key(std::string(kvstore::kReserveKey));
+            if (const auto opened = co_await store_.delete_range(std::move(open))) continue;
+        }
         // The cache may be behind. Only a transaction would notice that by itself.
         if (!std::exchange(removal.is_fresh, true)) {
             CO_TRY(current, co_await read_store(resource, removal.key));

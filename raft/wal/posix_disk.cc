@@ -23,6 +23,7 @@
 #include "base/log.h"
 #include "base/metrics.h"
 #include "base/sync.h"
+#include "raft/wal/reserve_files.h"
 #include "raft/wal/spare_file.h"
 
 namespace raft {
@@ -58,7 +59,8 @@ class Writer {
     explicit Writer(const std::string& directory)
         : directory_(directory),
           reserved_(std::min(PosixDisk::kReservedBytes, base::disk_space(directory).total / 32)),
-          spare_(directory) {}
+          spare_(directory),
+          reserve_files_(directory) {}
     ~Writer() {
         for (const auto& [name, fd] : open_)
             ::close(fd);
@@ -111,9 +113,14 @@ class Writer {
     base::Status make(const DiskBatch::Create& create) {
         const std::uint64_t reserved = made_any_ ? reserved_ : 0;
         const std::string path = directory_ + "/" + create.name;
-        if (::access(path.c_str(), F_OK) != 0 && base::free_bytes(directory_) >= reserved &&
-            spare_.take(create.bytes, path))
+        const std::uint64_t free = base::free_bytes(directory_);
+        if (::access(path.c_str(), F_OK) != 0 &&
+            ((free >= reserved && spare_.take(create.bytes, path)) ||
+             (free < create.bytes + reserved && create.bytes == ReserveFiles::kBytes &&
+              reserve_files_.take(path))))
             directory_changed_ = true;
+        if (free >= create.bytes + kLeftBesideSpare && !base::does_without_syncs())
+            reserve_files_.refill();
         TRY(const int fd, handle(create.name));
         dirty_.insert(create.name);
         struct stat info {};
@@ -192,6 +199,7 @@ class Writer {
     bool made_any_ = false;
     DiskBatch::Create filling_{};
     SpareFile spare_;
+    const ReserveFiles reserve_files_;
 };
 
 }  // namespace

@@ -8,6 +8,7 @@
 #include "base/check.h"
 #include "base/log.h"
 #include "raft/wal/recovery.h"
+#include "raft/wal/reserve_files.h"
 
 namespace raft {
 
@@ -15,7 +16,7 @@ using wal::RecordType;
 
 namespace {
 // Soon there, and filled with zeros; while it is filled, the next is made.
-constexpr std::uint64_t kFirstSegmentBytes = 1 << 20;
+constexpr std::uint64_t kFirstSegmentBytes = ReserveFiles::kBytes;
 // With room for fewer segments they are small.
 constexpr std::uint64_t kFewSegments = 8;
 }  // namespace

@@ -2,6 +2,7 @@
 """Three members behind HAProxy, each on a small disk of its own. One disk fills up, then all do."""
 
 import atexit
+import itertools
 import os
 import pathlib
 import shutil
@@ -18,6 +19,8 @@ members = {member["name"]: member for member in status["members"]}
 tls = ssl.create_default_context(cafile=status["ca"])
 tls.load_cert_chain(status["cert"], status["key"])
 disks, full = {}, []
+CLAIM = """{"apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": {"name": "data"},
+    "spec": {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Mi"}}}}"""
 
 
 def checks(name):
@@ -35,6 +38,10 @@ def fill(name):
     space = os.statvfs(disks[name])
     run("fallocate", "-l", space.f_bavail * space.f_frsize - (4 << 20), disks[name] / "filler")
     full.append(name)
+
+
+def take_the_last_block(name):
+    run("sh", "-c", f"cat /dev/zero >>{disks[name] / 'filler'}", check=False)
 
 
 def leaders():
@@ -74,6 +81,8 @@ def without_a_quorum_that_has_space_all_serve_reads_and_deletions():
     if not full:
         raise Skip("no small disks")
     create("deleted")
+    c.kubectl("create", "configmap", "large", "--from-literal=a=" + "a" * 100_000)
+    c.kubectl("create", "-f", "-", stdin=CLAIM)
     for name in members.keys() - full:
         fill(name)
     for name, member in members.items():
@@ -81,6 +90,26 @@ def without_a_quorum_that_has_space_all_serve_reads_and_deletions():
         eventually("it is ready", lambda name=name: checks(name) == [200, 200, 200])
     contains(create("rejected", members["m1"]["api"], check=False)[1], "database space exceeded")
     eventually("a deletion succeeds", lambda: c.kubectl("delete", "configmap", "deleted", "--ignore-not-found") or True)
+
+
+def a_deletion_gets_the_updates_that_it_needs_without_any_free_block():
+    if not full:
+        raise Skip("no small disks")
+    updates = (("annotate", "configmap", "large", "--overwrite", f"n={n}") for n in itertools.count())
+    for name in members:
+        take_the_last_block(name)
+    contains(c.kubectl(*next(updates), check=False)[1], "database space exceeded")
+    # A controller has to remove its finalizer.
+    c.kubectl("delete", "pvc", "data", "--timeout=60s")
+    contains(create("rejected", check=False)[1], "database space exceeded")
+    # Two allowances are more than the current segment of the log holds.
+    for _ in range(2):
+        c.coxctl("del", "/coxswain/reserve")
+        results = (c.kubectl(*update, check=False) for update in itertools.islice(updates, 20))
+        accepted, (_, error) = next((n, result) for n, result in enumerate(results) if result[0] != 0)
+        contains(error, "database space exceeded")
+        equal(accepted in (9, 10), True, f"{accepted} updates of 100 kB fill the allowance")
+    equal([len(list(disk.glob("log/.reserve-*"))) < 4 for disk in disks.values()], [True] * 3, "reserves in use")
 
 
 def a_member_comes_back_when_it_has_space():
@@ -101,6 +130,7 @@ main(
     [
         a_member_with_a_full_disk_gives_up_clients_and_leadership,
         without_a_quorum_that_has_space_all_serve_reads_and_deletions,
+        a_deletion_gets_the_updates_that_it_needs_without_any_free_block,
         a_member_comes_back_when_it_has_space,
     ]
 )
