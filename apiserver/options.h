@@ -57,6 +57,8 @@ struct ApiServerOptions {
     std::string version = api::kKubernetesVersion;
     // How often it restores the default roles and its other bootstrap objects.
     base::Millis bootstrap_interval = std::chrono::seconds(30);
+    // Optional. Updates the process's other metrics before /metrics is rendered, off the loops.
+    std::function<void()> refresh_metrics;
 };
 
 }  // namespace apiserver

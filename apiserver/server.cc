@@ -101,12 +101,13 @@ base::Result<std::uint16_t> ApiServer::start(std::vector<Worker*> workers) {
     return port;
 }
 
-void ApiServer::leave() {
+void ApiServer::leave(bool has_peers) {
     if (sequencer_.leaving()) return;
-    sequencer_.leave();
+    draining_ = static_cast<int>(workers_.size()) + 1;
+    sequencer_.leave(has_peers);
     sequencer_.tasks().spawn("withdraw endpoint", withdraw_endpoint());
     for (Worker* worker : workers_)
-        worker->loop_.post([worker] { worker->leave(); });
+        worker->loop_.post([worker, has_peers] { worker->leave(has_peers); });
 }
 
 base::Awaitable<void> ApiServer::withdraw_endpoint() {

@@ -40,8 +40,11 @@ class ApiServer {
     // For in-process clients only. It has no port, no identity Lease and no front proxy key.
     base::Status start_in_process();
     // /readyz fails from here on. All else goes on, but when load balancers have had time to
-    // notice, clients are asked to go elsewhere: none of them loses a request.
-    void leave();
+    // notice, clients are asked to go elsewhere: none of them loses a request. With `has_peers`,
+    // their watches end in stages.
+    void leave(bool has_peers = true);
+    // Whether those stages are under way. They take at most nine seconds. Any thread.
+    bool is_draining() const { return draining_ > 0; }
     // /readyz fails from here on, watches end, running requests get `drain` to end.
     base::Awaitable<void> stop(base::Millis drain);
 
@@ -78,6 +81,7 @@ class ApiServer {
     std::atomic<bool> is_bootstrapped_ = false;  // the sequencer is
     std::atomic<int> unbootstrapped_ = 0;        // among all workers
     std::atomic<int> incomplete_ = 0;  // the workers that have not yet done every step
+    std::atomic<int> draining_ = 0;    // the workers whose clients are still moving
 
     Worker sequencer_;
     std::vector<Worker*> workers_;  // the others

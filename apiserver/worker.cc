@@ -192,17 +192,21 @@ base::Awaitable<void> Worker::bootstrap() {
     }
 }
 
-void Worker::leave() {
+void Worker::leave(bool has_peers) {
     leaving_ = true;
-    tasks_.spawn("farewell", send_clients_away());
+    tasks_.spawn("farewell", send_clients_away(has_peers && watches_.has_remote_clients()));
 }
 
-base::Awaitable<void> Worker::send_clients_away() {
-    // A load balancer that has not noticed yet would send them back here.
-    constexpr base::Millis kNotice{500};
-    if (auto slept = co_await base::sleep_for(kNotice); !slept) co_return;
+base::Awaitable<void> Worker::send_clients_away(bool in_stages) {
+    // A load balancer that has not noticed yet would send them back here. That of a worker, whose
+    // programs all watch, checks every two seconds.
+    const base::Millis notice(in_stages ? 2'500 : 500);
+    if (!in_stages) --server_.draining_;
+    if (auto slept = co_await base::sleep_for(notice); !slept) co_return;
     http_->retire();
-    co_await watches_.hand_over();
+    if (!in_stages) co_return co_await watches_.hand_over();
+    co_await watches_.hand_over_in_stages();
+    --server_.draining_;
 }
 
 void Worker::begin_stop() {

@@ -93,8 +93,8 @@ class Worker {
     bool all_bootstrapped() const;
     // Also the steps of bootstrap() that the server can serve requests without.
     bool all_complete() const;
-    void leave();
-    base::Awaitable<void> send_clients_away();
+    void leave(bool has_peers);
+    base::Awaitable<void> send_clients_away(bool in_stages);
     // The part of stop() that does not wait.
     void begin_stop();
     void end_watches(const CustomResourceDefinition& of);

@@ -89,7 +89,9 @@ base::Awaitable<api::DiagnosticPage> render_metrics(Worker& server, base::Worker
     const std::string version = server.options().version;
     // The task owns copies, since it outlives this coroutine if the loop stops first.
     auto start = [&](base::UniqueFunction<void(api::DiagnosticPage)> resolve) {
-        pool.submit([census, version, accept, done = std::move(resolve)]() mutable {
+        pool.submit([census, version, accept, refresh = server.options().refresh_metrics,
+                     done = std::move(resolve)]() mutable {
+            if (refresh) refresh();
             done(api::scrape_page(accept, [&](bool with_native) {
                 return base::metrics().render("", with_native) + render_census(census, version);
             }));

@@ -102,6 +102,8 @@ class CacheWatch final : public ObjectCache::Subscriber,
   private:
     friend class WatchSet;
     CacheWatch(WatchSet& set, ObjectCache& cache, Options options);
+    // Whether its client is another program than this server's controllers and scheduler.
+    bool is_remote() const { return options_.bookmark_group != 0 && !options_.is_urgent; }
     // When the next bookmark or the timeout after `now` is due.
     base::SteadyTime next_due(base::SteadyTime now) const;
     // Offers what was deferred, and wakes the reader for the rest.

@@ -32,6 +32,36 @@ base::Awaitable<void> WatchSet::hand_over() {
     }
 }
 
+bool WatchSet::has_remote_clients() const {
+    return std::ranges::any_of(due_, [](const auto& due) { return due.second->is_remote(); });
+}
+
+base::Awaitable<void> WatchSet::hand_over_in_stages() {
+    // A handshake costs the other servers about a millisecond.
+    constexpr std::chrono::microseconds kBetweenClients{4'000}, kLongestSpread{5'000'000};
+    constexpr base::Millis kTimeToConnect{1'500};
+    std::map<std::size_t, std::vector<std::weak_ptr<CacheWatch>>> clients;
+    for (const auto& [place, watch] : due_)
+        if (watch->is_remote())
+            clients[watch->options_.bookmark_group].push_back(watch->weak_from_this());
+    if (clients.empty()) co_return;
+
+    const auto gap = std::min(kBetweenClients, kLongestSpread / std::ssize(clients));
+    std::multimap<base::SteadyTime, std::weak_ptr<CacheWatch>> plan;
+    auto first = base::steady_now();
+    for (const auto& [group, watches] : clients) {
+        for (const auto& watch : watches)
+            plan.emplace(&watch == &watches.front() ? first : first + kTimeToConnect, watch);
+        first += gap;
+    }
+    for (const auto& [due, weak] : plan) {
+        const auto left = std::chrono::floor<base::Millis>(due - base::steady_now());
+        if (left > left.zero())
+            if (auto slept = co_await base::sleep_for(left); !slept) co_return;
+        if (const auto watch = weak.lock(); watch && !watch->over_) watch->hand_over();
+    }
+}
+
 std::shared_ptr<WatchSet::Match> WatchSet::share_match(std::string signature) {
     if (signature.empty()) return nullptr;
     const auto entry = matches_.try_emplace(std::move(signature)).first;

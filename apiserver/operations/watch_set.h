@@ -33,6 +33,13 @@ class WatchSet {
     // so that their last frames share packets, and lets the loop serve requests in between.
     // Calls may overlap. A canceled call leaves the remaining watches open.
     base::Awaitable<void> hand_over();
+    // The same in stages, for clients that can resume on another server. Go's transport dials once
+    // for each request that finds no connection. So one watch of each connection ends first, and
+    // the others when the client has had time to connect. Many clients are spread over a few
+    // seconds. The server's own controllers and scheduler keep their watches.
+    base::Awaitable<void> hand_over_in_stages();
+    // Whether that would end any watch.
+    bool has_remote_clients() const;
     // For coroutines that serve a watch after its request handler has returned.
     base::TaskGroup& tasks() { return tasks_; }
 

@@ -26,6 +26,7 @@ class ClientPorts final : public MemberService {
         service_ = std::make_unique<net::GrpcService>(loop, request_bytes + kMessageOverhead);
         service_->observe(grpc_metrics());
         metrics_ = std::make_unique<StoreMetrics>(loop, node);
+        if (options_.on_metrics) options_.on_metrics(metrics_.get());
         add_etcd_services(loop, *service_, node, options_.service);
         // Bytes are a third longer in JSON.
         gateway_ = std::make_unique<JsonGateway>(
@@ -46,6 +47,7 @@ class ClientPorts final : public MemberService {
         servers_.clear();
         gateway_.reset();
         service_.reset();
+        if (options_.on_metrics) options_.on_metrics(nullptr);
         metrics_.reset();
     }
 

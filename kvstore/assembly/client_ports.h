@@ -27,6 +27,8 @@ struct ClientPortsOptions {
     std::function<std::optional<base::Awaitable<void>>(const std::shared_ptr<net::Exchange>&,
                                                        StoreMetrics&)>
         own_paths;
+    // Optional. Gets the metrics when they begin to exist, and null before they end. Store loop.
+    std::function<void(StoreMetrics*)> on_metrics;
 };
 
 // Its open() fails with the `setting` of a port that cannot be bound, or has bad TLS files.

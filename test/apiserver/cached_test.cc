@@ -11,6 +11,7 @@
 #include "api/proto/core_v1_pod.pb.h"
 #include "api/util.h"
 #include "apiserver/operations/watch.h"
+#include "base/virtual_time.h"
 #include "kinds/selectable.h"
 #include "kvstore/mvcc/record.h"
 
@@ -321,6 +322,34 @@ TEST_F(CacheIndexes, AShutdownGivesABookmarkOnlyToWatchesThatHaveReadEverything)
     EXPECT_EQ(watches_.size(), 0U);
     EXPECT_EQ(prompt->take().value_or(WatchItem()).revision, revision_);
     EXPECT_FALSE(lagging->take());
+}
+
+TEST(WatchSet, AStagedShutdownEndsOneWatchOfEachClientWellBeforeItsOthers) {
+    constexpr std::size_t kClients = 2000, kEach = 3;
+    base::VirtualTime time(1);
+    std::int64_t revision = 1;
+    ObjectCache cache{pod_resource(), &revision};
+    WatchSet set{time.loop()};
+    const auto everything = Selection::parse(pod_resource(), "", "", "", "").value();
+    const auto own = CacheWatch::open(set, cache, 1, {.selection = everything}).value();
+    EXPECT_FALSE(set.has_remote_clients());
+    std::vector<std::shared_ptr<CacheWatch>> watches;
+    std::vector<std::vector<base::SteadyTime>> ended(kClients);
+    for (std::size_t i = 0; i < kClients * kEach; ++i) {
+        const CacheWatch::Options options{.selection = everything,
+                                          .bookmark_group = 1 + i % kClients};
+        watches.push_back(CacheWatch::open(set, cache, 1, options).value());
+        watches.back()->on_end([&, i] { ended[i % kClients].push_back(time.steady_now()); });
+    }
+    boost::asio::co_spawn(time.loop().context(), set.hand_over_in_stages(), [](const auto&) {});
+    time.run_for(base::Millis(6'600));
+    EXPECT_FALSE(set.has_remote_clients());
+    EXPECT_TRUE(own->is_idle());
+    for (const auto& times : ended) {
+        ASSERT_EQ(times.size(), kEach);
+        EXPECT_GT(times[1] - times[0], base::Millis(1'400));
+    }
+    EXPECT_GT(ended.back()[0] - ended.front()[0], base::Millis(4'900));
 }
 
 TEST_F(CacheIndexes, OverlappingShutdownsEndWatchesInSlicesClientByClient) {

@@ -329,9 +329,10 @@ struct RunningApiRole final : ApiRole {
         return out;
     }
 
-    void leave() override {
-        main.loop.run_and_wait([this] { main.server->leave(); });
+    void leave(bool has_peers) override {
+        main.loop.run_and_wait([&] { main.server->leave(has_peers); });
     }
+    bool is_draining() const override { return main.server->is_draining(); }
 
     void stop() override {
         if (std::exchange(stopped, true)) return;
@@ -373,7 +374,8 @@ base::Result<kvstore::RemoteClientOptions> remote_store_options(const Config& co
 }
 
 base::Result<std::unique_ptr<ApiRole>> ApiRole::start(const Config& config, StoreRole* store) {
-    TRY(const auto options, server_options(config));
+    TRY(auto options, server_options(config));
+    if (store != nullptr) options.refresh_metrics = [store] { store->refresh_metrics(); };
     auto role = std::make_unique<RunningApiRole>(config);
     TRY_VOID(role->main.run([&] { return role->main.open(store, options, nullptr); }));
     const unsigned count = worker_count(config);

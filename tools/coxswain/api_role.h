@@ -37,7 +37,10 @@ class ApiRole {
     // Whether it has loaded its caches and the bootstrap policy. Any thread but its own loop's.
     virtual bool ready() = 0;
     // Its health checks send clients elsewhere from here on; requests are served as before.
-    virtual void leave() = 0;
+    // `has_peers` is false if no other API server could take them.
+    virtual void leave(bool has_peers) = 0;
+    // Whether, after leave(), it is still moving clients to other servers.
+    virtual bool is_draining() const = 0;
     virtual void stop() = 0;
 };
 

@@ -88,8 +88,9 @@ void stop_process() {
     kill(getpid(), SIGTERM);
 }
 
-// For --shutdown-delay-duration, or until the next signal.
-void serve_on(const Config& config, const sigset_t& signals) {
+// For --shutdown-delay-duration, and then until the clients of `api` have moved, or until the next
+// signal.
+void serve_on(const Config& config, const sigset_t& signals, const tools::ApiRole* api = nullptr) {
     const base::Millis delay = config.shutdown_delay;
     const bool waits = delay > delay.zero();
     // What was acknowledged is in the log.
@@ -100,7 +101,8 @@ void serve_on(const Config& config, const sigset_t& signals) {
     timespec time{};
     time.tv_sec = delay.count() / 1000;
     time.tv_nsec = delay.count() % 1000 * 1'000'000;
-    sigtimedwait(&signals, nullptr, &time);
+    while (sigtimedwait(&signals, nullptr, &time) < 0 && api != nullptr && api->is_draining())
+        time = {0, 20'000'000};
 }
 
 // An API server that has missed a change may accept credentials that were removed. False after a
@@ -198,8 +200,8 @@ int run_apiserver(const Config& config, const sigset_t& signals) {
             {.api = api->get()});
     if (!control) return fail(control.error());
     wait_for_signal(signals);
-    (*api)->leave();
-    serve_on(config, signals);
+    (*api)->leave(true);
+    serve_on(config, signals, api->get());
     return 0;
 }
 
@@ -273,9 +275,9 @@ int run_server(const Config& config, const sigset_t& signals) {
     // Leases are given back first, so that another master takes over at once.
     if (*supervisor) (*supervisor)->stop();
     if (*control) (*control)->stop();
-    (*api)->leave();
+    (*api)->leave((*store)->has_peers());
     (*store)->leave();
-    serve_on(config, signals);
+    serve_on(config, signals, api->get());
     (*api)->stop();
     if (*keys) (*keys)->stop();
     (*store)->stop();

@@ -4,6 +4,7 @@
 #include <sys/stat.h>
 #include <algorithm>
 #include <boost/json/serialize.hpp>
+#include <future>
 #include <stop_token>
 #include <utility>
 
@@ -306,6 +307,7 @@ struct HostDuties final : kvstore::MemberService {
     std::optional<base::Timer> snapshots;
     std::unique_ptr<SnapshotUploader> uploader;
     std::unique_ptr<NodeAgent> node_agent;
+    kvstore::StoreMetrics* metrics_in_use = nullptr;  // while the client ports are open
     std::stop_source stopping;
     Times times;
     std::optional<Clock::time_point> next_snapshot;
@@ -328,8 +330,10 @@ base::Result<kvstore::MemberOptions> member_options(const Config& c,
     out.lease_reads = c.store.read_mode == "lease";
     out.is_arbiter = c.arbiter;
     out.token_ttl_seconds = c.store.auth_token_ttl;
+    const auto note_metrics = [duties](kvstore::StoreMetrics* m) { duties->metrics_in_use = m; };
     out.services = {kvstore::make_client_ports({client_ports(c), std::move(parsed.service),
-                                                std::bind_front(&HostDuties::serve, duties)}),
+                                                std::bind_front(&HostDuties::serve, duties),
+                                                note_metrics}),
                     duties};
     return out;
 }
@@ -377,6 +381,24 @@ struct RunningStoreRole final : StoreRole {
     bool serves() override { return started && member->readiness() == kvstore::Readiness::kServing; }
     bool has_leader() override {
         return started && member->readiness() != kvstore::Readiness::kNoLeader;
+    }
+
+    bool has_peers() override {
+        bool out = true;
+        if (started)
+            member->loop().run_and_wait([&] { out = member->node().replica().members().size() > 1; });
+        return out;
+    }
+
+    void refresh_metrics() override {
+        if (!member) return;
+        std::promise<void> refreshed;
+        const auto waiting = refreshed.get_future();
+        member->loop().post([this, done = std::move(refreshed)]() mutable {
+            if (duties->metrics_in_use != nullptr) duties->metrics_in_use->refresh();
+            done.set_value();
+        });
+        waiting.wait_for(base::Millis(200));
     }
 
     NodeAgent* agent() override { return duties ? duties->node_agent.get() : nullptr; }

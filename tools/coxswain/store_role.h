@@ -31,6 +31,9 @@ class StoreRole {
     // Whether it knows a leader, has the cluster's data, and has published its client URL.
     virtual bool serves() = 0;
     virtual bool has_leader() = 0;
+    virtual bool has_peers() = 0;
+    // Brings the member's metrics up to date, unless its loop is too busy for that. Any thread.
+    virtual void refresh_metrics() = 0;
     // Null unless coxctl manages this node. Valid until stop().
     virtual NodeAgent* agent() = 0;
     // Its health checks send clients elsewhere from here on; requests are served as before.
