@@ -6,9 +6,11 @@
 #include <boost/algorithm/string/trim.hpp>
 
 #include "api/patch/patch.h"
+#include "base/ascii.h"
 #include "kinds/expressions.h"
 #include "schema/apply/merge.h"
 #include "schema/cel/convert.h"
+#include "schema/cel/message.h"
 
 namespace apiserver {
 
@@ -137,13 +139,11 @@ std::string ValidatingPolicy::message_of(const Validation& validation, const Val
                                          cel::CostBudget* cost) {
     if (validation.message_program) {
         const auto said = cost->run(*validation.message_program, values);
-        const auto* text = said.as<cel::Value::Text>();
-        if (text != nullptr && !text->view.empty() &&
-            text->view.find('\n') == std::string_view::npos)
-            return std::string(text->view);
+        if (const auto message = cel::usable_message(said)) return std::string(*message);
     }
-    return validation.message.empty() ? "failed expression: " + validation.expression
-                                      : validation.message;
+    const std::string_view message = base::trim(validation.message);
+    return message.empty() ? "failed expression: " + std::string(base::trim(validation.expression))
+                           : std::string(message);
 }
 
 void ValidatingPolicy::judge(const PolicyInput& input, Judgement* out) const {

@@ -59,15 +59,25 @@ json::object object_reference(const RequestInfo& info) {
     return out;
 }
 
+std::string id_of(const net::Exchange& exchange) {
+    const std::string_view given = exchange.header("audit-id").substr(0, kLongestHeader);
+    return given.empty() ? base::random_uuid() : std::string(given);
+}
+
 }  // namespace
+
+void send_id_without_trail(net::Exchange& exchange) {
+    exchange.on_start([&exchange](int, net::Headers* headers) {
+        headers->set("audit-id", id_of(exchange));
+    });
+}
 
 std::shared_ptr<Trail> Trail::begin(Log& log, net::Exchange& exchange, const RequestInfo& info,
                                     const User& user) {
     const Rule* rule = log.policy().rule_for(user, info);
     if (rule == nullptr) return nullptr;
     std::shared_ptr<Trail> trail(new Trail(log, *rule));
-    std::string id(exchange.header("audit-id").substr(0, kLongestHeader));
-    if (id.empty()) id = base::random_uuid();
+    const std::string id = id_of(exchange);
     trail->event_ = {{"kind", "Event"},
                      {"apiVersion", "audit.k8s.io/v1"},
                      {"level", rule->level()},

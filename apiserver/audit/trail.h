@@ -81,4 +81,7 @@ class Trail {
     std::optional<net::Response> held_;
 };
 
+// Gives the response to a request that is not logged an Audit-Id header too, as upstream does.
+void send_id_without_trail(net::Exchange& exchange);
+
 }  // namespace apiserver::audit

@@ -243,6 +243,8 @@ base::Task<void> Worker::Request::identify() {
     if (audit::Log* const log = worker_.server_.audit_log_.get();
         log && !(log->is_blocking() && is_balancer_check(context_->info)))
         context_->trail = audit::Trail::begin(*log, exchange, context_->info, context_->user);
+    if (!context_->trail && !context_->ticket->is_own() && !is_balancer_check(context_->info))
+        audit::send_id_without_trail(exchange);
     if (!user) co_return user.error();
     if (context_->trail) CO_TRY_VOID(co_await context_->trail->admit(context_->exchange));
     if (has_impersonation(exchange.request().headers)) co_return co_await apply_impersonation();

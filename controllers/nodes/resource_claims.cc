@@ -138,13 +138,20 @@ class ResourceClaims final : public api::Controller {
             if (!name->empty()) made[claim.name()] = std::move(*name);
         }
         if (made.empty()) co_return base::Status();
+        // An apply removes the entries of earlier applies that it does not repeat.
+        for (const auto& known : pod->status().resourceclaimstatuses())
+            if (known.has_resourceclaimname()) made.try_emplace(known.name(), known.resourceclaimname());
         boost::json::array list;
         for (const auto& [claim, name] : made)
             list.push_back(boost::json::object{{"name", claim}, {"resourceClaimName", name}});
-        const boost::json::value body{{"status", {{"resourceClaimStatuses", list}}}};
-        CO_TRY_VOID(co_await client_->patch(api::resource_of<Pod>(), pod->metadata().namespace_(),
-                                            pod->metadata().name(), api::PatchType::kStrategic,
-                                            api::json_text(body), std::string("status")));
+        const auto& meta = pod->metadata();
+        const boost::json::value body{{"apiVersion", "v1"},
+                                      {"kind", "Pod"},
+                                      {"metadata", {{"name", meta.name()}, {"uid", meta.uid()}}},
+                                      {"status", {{"resourceClaimStatuses", list}}}};
+        api::ForcedApply statuses{meta.namespace_(), meta.name(), "status",
+                                  "ResourceClaimController", api::json_text(body)};
+        CO_TRY_VOID(co_await client_->apply(api::resource_of<Pod>(), std::move(statuses)));
         co_return base::Status();
     }
 

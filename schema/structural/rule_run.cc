@@ -7,6 +7,7 @@
 
 #include "api/field_errors.h"
 #include "schema/cel/deadline.h"
+#include "schema/cel/message.h"
 #include "schema/structural/checks.h"
 #include "schema/structural/path.h"
 #include "schema/structural/rules.h"
@@ -21,7 +22,6 @@ namespace {
 // What an expression, and all of an object's, may cost: upstream's limits.
 constexpr std::int64_t kCallLimit = 1'000'000;
 constexpr std::int64_t kBudget = 10'000'000;
-constexpr std::size_t kLongestMessage = 5 << 10;
 
 // A place in the object and what was there before, as far as that can be told.
 struct Place {
@@ -179,14 +179,7 @@ class Runner {
         if (!rule.message_program) return rule.message;
         const auto outcome = rule.message_program->run(variables, kCallLimit);
         budget_ -= outcome.cost;
-        if (outcome.value.as<Value::Text>() == nullptr) return rule.message;
-        constexpr auto kBlanks = " \t\r\n\v\f";
-        std::string_view text = outcome.value.text();
-        text.remove_prefix(std::min(text.find_first_not_of(kBlanks), text.size()));
-        text = text.substr(0, text.find_last_not_of(kBlanks) + 1);
-        const bool good = !text.empty() && text.size() <= kLongestMessage &&
-                          text.find('\n') == std::string_view::npos;
-        return good ? std::string(text) : rule.message;
+        return std::string(cel::usable_message(outcome.value).value_or(rule.message));
     }
 
     void refuse(const Rule& rule, const Place& place, const Path& at, std::string message) {

@@ -36,7 +36,7 @@ def validating(name, *validations, **more):
 def validates(p):
     """Against a Deployment."""
     name = f"{p.name}.example.com"
-    at_most = {"expression": "object.spec.replicas > 1", "messageExpression": "'wants more than 1, not ' + string(object.spec.replicas)"}
+    at_most = {"expression": "object.spec.replicas > 1", "messageExpression": "' wants more than 1, not ' + string(object.spec.replicas) + '\\n'"}
     of_one = {"expression": "namespaceObject.metadata.name == '" + p.ns + "'", "message": "wrong namespace"}
     p.things("validatingadmissionpolicies").create(validating(name, at_most, of_one))
     seen = lambda of: eventually("its expressions are checked", lambda: p.things("validatingadmissionpolicies").get(of).get("status"))

@@ -91,6 +91,11 @@ def refusals_and_watches_are_told():
     equal((stranger["stage"], stranger["user"], stranger["responseStatus"]["code"], stranger["userAgent"]), ("ResponseStarted", {}, 401, '\ufffd"'))
 
 
+def requests_that_are_not_logged_have_an_id_too():
+    ids = [api.send("GET", MAPS + "/quiet", given, None)[1]["Audit-Id"] for given in ({}, {}, {"Audit-Id": "mine"})]
+    equal((len(ids[0]), ids[0] == ids[1], ids[2]), (36, False, "mine"))
+
+
 def webhooks_annotate():
     patch = [{"op": "add", "path": "/metadata/labels", "value": {"a": "b"}}]
 
@@ -182,5 +187,6 @@ def a_wrong_policy_is_named():
         equal((code, f"--audit-policy-file {policy}" in out, said in out), (1, True, True), out)
 
 
-main([metadata_says_who_did_what_and_shows_no_secret, the_first_rule_that_applies_counts, objects_are_shown, refusals_and_watches_are_told, webhooks_annotate, policies_annotate,
+main([metadata_says_who_did_what_and_shows_no_secret, the_first_rule_that_applies_counts, objects_are_shown, refusals_and_watches_are_told,
+      requests_that_are_not_logged_have_an_id_too, webhooks_annotate, policies_annotate,
       pod_security_annotates, full_files_are_renamed_and_old_ones_go, logs_that_were_left_uncompressed_are_compressed, *(() if sys.argv[1:] else (a_full_disk_loses_events_and_no_requests, a_wrong_policy_is_named))])
