@@ -18,7 +18,7 @@ sources = files(
   'audit/trail.cc', 'auth/authentication.cc', 'auth/authorizer.cc', 'auth/grants.cc', 'auth/impersonation.cc', 'auth/node_authorizer.cc', 'auth/rbac.cc',
   'auth/service_account_tokens.cc', 'auth/user.cc', 'cache/cached.cc', 'cache/feed.cc', 'cache/object_cache.cc', 'cache/recent_events.cc', 'cache/stored_object.cc',
   'custom/conversion_review.cc', 'custom/converter.cc', 'custom/definitions.cc', 'discovery/discovery.cc', 'discovery/documents.cc', 'discovery/health.cc',
-  'discovery/openid.cc', 'discovery/store_probe.cc', 'http/answer.cc', 'http/apply_handler.cc', 'http/context.cc', 'http/negotiate.cc', 'http/pretty.cc',
+  'discovery/openid.cc', 'discovery/shared_openapi.cc', 'discovery/store_probe.cc', 'http/answer.cc', 'http/apply_handler.cc', 'http/context.cc', 'http/negotiate.cc', 'http/pretty.cc',
   'http/read_handlers.cc', 'http/request_info.cc', 'http/scale.cc', 'http/subresources.cc', 'http/watch_handler.cc', 'http/write_handlers.cc',
   'operations/apply.cc', 'operations/bind.cc', 'operations/components.cc', 'operations/evict.cc', 'operations/patch.cc', 'operations/read.cc',
   'operations/remove_many.cc', 'operations/reviews.cc', 'operations/scale.cc', 'operations/selection.cc', 'operations/shard.cc', 'operations/tokens.cc', 'operations/watch.cc',

@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "apiserver/auth/authentication.h"
+#include "apiserver/discovery/shared_openapi.h"
 #include "apiserver/registry/master_endpoints.h"
 #include "apiserver/worker.h"
 
@@ -73,6 +74,7 @@ class ApiServer {
     std::unique_ptr<audit::Log> audit_log_;         // null: there is none
     std::unique_ptr<StaticManifests> manifests_;    // likewise
     std::unique_ptr<Tracer> tracer_;                // likewise
+    SharedOpenApi openapi_;
     std::vector<Worker*> serving_{&sequencer_};
     bool is_configured_ = false;
     std::atomic<bool> is_bootstrapped_ = false;  // the sequencer is

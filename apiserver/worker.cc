@@ -78,6 +78,10 @@ const std::vector<Worker*>& Worker::serving_loops() const {
     return server_.serving_;
 }
 
+SharedOpenApi& Worker::openapi() {
+    return server_.openapi_;
+}
+
 ServiceAccountTokens& Worker::tokens() {
     return server_.authentication_.tokens();
 }

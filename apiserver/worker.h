@@ -25,6 +25,7 @@ namespace apiserver {
 class ApiServer;
 class ApiServices;
 class ReloadedFile;
+class SharedOpenApi;
 class StoreProbe;
 namespace flow {
 class FlowControl;
@@ -76,6 +77,7 @@ class Worker {
     // What handlers need of the whole server.
     const ApiServerOptions& options() const;
     const std::vector<Worker*>& serving_loops() const;
+    SharedOpenApi& openapi();
     ServiceAccountTokens& tokens();
     base::Task<Authenticated> authenticate_token(std::string token,
                                                  std::vector<std::string> audiences, Waiter waiter);

@@ -8,6 +8,7 @@
 #include "api/codec/server_json.h"
 #include "api/proto/custom.pb.h"
 #include "api/util.h"
+#include "base/built_once.h"
 #include "base/bytes.h"
 #include "base/sha256.h"
 
@@ -48,7 +49,24 @@ bool is_built_in(std::string_view group, std::string_view plural) {
                        [&](const auto& r) { return r.group == group && r.plural == plural; });
 }
 
+std::shared_ptr<const structural::Schema> schema_of(const CustomResourceDefinitionVersion& version) {
+    if (version.has_schema())
+        if (auto made = structural::Schema::make(&version.schema().openapiv3schema())) return made;
+    // Of a definition that was stored without being checked, nothing is known.
+    return structural::Schema::make(nullptr);
+}
+
 }  // namespace
+
+CompiledSchema::CompiledSchema(const CustomResourceDefinitionVersion& version)
+    : schema(schema_of(version)), type(*schema) {}
+
+std::shared_ptr<const CompiledSchema> CompiledSchema::of(
+    const CustomResourceDefinitionVersion& version) {
+    static auto* const all = new base::BuiltOnce<CompiledSchema>;
+    return all->get(version.has_schema() ? base::sha256(stable_bytes(version.schema())) : "",
+                    [&] { return std::make_unique<CompiledSchema>(version); });
+}
 
 CustomResource::CustomResource(const CustomResourceDefinition& d, int index) {
     const auto& v = d.spec().versions(index);
@@ -96,9 +114,8 @@ void CustomResource::set(const Ptr<CustomResourceDefinition>& definition, int in
     info_.generation = definition->metadata().generation();
     info_.converted_by_webhook = definition->spec().conversion().strategy() == "Webhook";
     if (same) return;
-    schema_.reset();
+    compiled_.reset();
     columns_.reset();
-    type_.reset();
 }
 
 const CustomResource& CustomResource::stored() const {
@@ -121,12 +138,13 @@ std::string CustomResource::deprecation() const {
     return out;
 }
 
+const CompiledSchema& CustomResource::compiled() const {
+    if (compiled_ == nullptr) compiled_ = CompiledSchema::of(version());
+    return *compiled_;
+}
+
 const structural::Schema& CustomResource::schema() const {
-    if (schema_ == nullptr && version().has_schema())
-        schema_ = structural::Schema::make(&version().schema().openapiv3schema());
-    // Of a definition that was stored without being checked, nothing is known.
-    if (schema_ == nullptr) schema_ = structural::Schema::make(nullptr);
-    return *schema_;
+    return *compiled().schema;
 }
 
 const structural::Columns& CustomResource::columns() const {
@@ -135,8 +153,7 @@ const structural::Columns& CustomResource::columns() const {
 }
 
 const apply::Type& CustomResource::type() const {
-    if (type_ == nullptr) type_ = std::make_unique<const structural::MergeType>(schema());
-    return type_->root();
+    return compiled().type.root();
 }
 
 void CustomResources::set(const Ptr<CustomResourceDefinition>& definition) {

@@ -21,6 +21,18 @@ namespace api {
 
 namespace apiextensions = ::k8s::io::apiextensions_apiserver::pkg::apis::apiextensions::v1;
 
+// What is derived from the schema of one version of a CRD. Immutable; any thread.
+struct CompiledSchema {
+    explicit CompiledSchema(const apiextensions::CustomResourceDefinitionVersion& version);
+
+    // The process compiles equal schemas once, for as long as a result is held. Any thread.
+    static std::shared_ptr<const CompiledSchema> of(
+        const apiextensions::CustomResourceDefinitionVersion& version);
+
+    std::shared_ptr<const structural::Schema> schema;
+    structural::MergeType type;
+};
+
 // A version of a definition.
 class CustomResource {
   public:
@@ -32,6 +44,10 @@ class CustomResource {
     const ResourceInfo& info() const { return info_; }
     // The newest definition that has this version.
     const apiextensions::CustomResourceDefinition& definition() const { return *definition_; }
+    // The same, for other threads.
+    const Ptr<apiextensions::CustomResourceDefinition>& shared_definition() const {
+        return definition_;
+    }
     const apiextensions::CustomResourceDefinitionVersion& version() const {
         return definition_->spec().versions(index_);
     }
@@ -48,10 +64,13 @@ class CustomResource {
     const structural::Schema& schema() const;
     const structural::Columns& columns() const;
     const apply::Type& type() const;
+    // False while schema() and type() may have to compile the schema.
+    bool is_compiled() const { return compiled_ != nullptr; }
 
   private:
     friend class CustomResources;
     void set(const Ptr<apiextensions::CustomResourceDefinition>& definition, int index);
+    const CompiledSchema& compiled() const;
 
     ResourceInfo info_;
     // The words that `info_` points to.
@@ -59,9 +78,8 @@ class CustomResource {
     Ptr<apiextensions::CustomResourceDefinition> definition_;
     int index_ = 0;
     std::vector<const CustomResource*> versions_;
-    mutable std::shared_ptr<const structural::Schema> schema_;
+    mutable std::shared_ptr<const CompiledSchema> compiled_;
     mutable std::unique_ptr<const structural::Columns> columns_;
-    mutable std::unique_ptr<const structural::MergeType> type_;
 };
 
 class CustomResources {

@@ -1,7 +1,11 @@
 # schema: what a server knows of types: schemas and their rules, apply, conversion, OpenAPI.
 configure_file(input: 'pattern/unicode_table.inc.in', output: 'unicode_table.inc', configuration: {'TABLE': import('fs').read('pattern/unicode.tsv')})
+descriptions = ''
+foreach topic : ['access', 'admission', 'autoscaling', 'cluster', 'devices', 'extensions', 'meta', 'networking', 'pods', 'storage', 'volumes', 'workloads']
+  descriptions += import('fs').read('openapi/descriptions' / topic + '.txt')
+endforeach
 configure_file(input: 'openapi/tables.inc.in', output: 'openapi_tables.inc',
-  configuration: {'KEYWORDS': import('fs').read('../api/facts/kube-openapi.tsv'), 'DESCRIPTIONS': import('fs').read('openapi/descriptions.txt')})
+  configuration: {'KEYWORDS': import('fs').read('../api/facts/kube-openapi.tsv'), 'DESCRIPTIONS': descriptions})
 sources = files(
   'custom_json.cc', 'custom_resource.cc', 'settled_spec.cc', 'webhook_client.cc',
   'apply/apply.cc', 'apply/compare.cc', 'apply/conflicts.cc', 'apply/element.cc', 'apply/field_set.cc',
@@ -17,7 +21,7 @@ sources = files(
   'structural/definition_schema.cc', 'structural/definition_spec.cc', 'structural/embedded.cc', 'structural/field_path.cc', 'structural/json_path.cc',
   'structural/lists.cc', 'structural/merge_type.cc', 'structural/node.cc', 'structural/numbers.cc', 'structural/openapi.cc', 'structural/prune.cc',
   'structural/rule_cost.cc', 'structural/rule_run.cc', 'structural/rules.cc', 'structural/scale.cc', 'structural/schema.cc', 'structural/structure.cc',
-  'structural/values.cc', 'openapi/annotate.cc', 'pattern/alphabet.cc', 'pattern/char_set.cc', 'pattern/syntax.cc')
+  'structural/values.cc', 'openapi/annotate.cc', 'openapi/documents.cc', 'pattern/alphabet.cc', 'pattern/char_set.cc', 'pattern/syntax.cc')
 schema_lib = static_library('schema', joined ? run_command(join, sources, check: true).stdout().strip().split('\n') : sources,
   cpp_pch: '../api/pch/objects_pch.h',
   dependencies: [api_dep, dep_re2, dep_openssl])

@@ -4,12 +4,16 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
+#include "api/util.h"
 #include "apiserver/admission/policy.h"
 #include "apiserver/admission/static_manifests.h"
 #include "apiserver/registry/registry.h"
+#include "base/built_once.h"
+#include "base/sha256.h"
 
 namespace apiserver {
 
@@ -52,7 +56,8 @@ class PolicyBindings {
 
     explicit PolicyBindings(CacheSet& caches) : caches_(caches) {}
 
-    // The static ones first, then by the bindings' names. Compiled again after a change.
+    // The static ones first, then by the bindings' names. A policy is compiled once in the process,
+    // and again only after a change of its spec.
     All current(const StaticManifests::Objects& manifests) {
         std::vector<CachedPtr> now;
         auto& policies = caches_.of(api::resource_of<PolicyObject>());
@@ -82,12 +87,22 @@ class PolicyBindings {
         return out;
     }
 
+    static std::shared_ptr<const P> compiled(const PolicyObject& policy) {
+        static auto* const all = new base::BuiltOnce<P>;
+        return all->get(base::sha256(api::stable_bytes(policy.spec())) + policy.metadata().name(),
+                        [&] { return std::make_unique<P>(policy); });
+    }
+
     static void bind(const std::vector<api::Ptr<PolicyObject>>& policies,
                      const std::vector<api::Ptr<BindingObject>>& bindings,
                      std::vector<Bound>* out) {
+        std::set<std::string> bound;
+        for (const auto& binding : bindings)
+            bound.insert(binding->spec().policyname());
         std::map<std::string, std::shared_ptr<const P>> read;
         for (const auto& policy : policies)
-            read.emplace(policy->metadata().name(), std::make_shared<const P>(*policy));
+            if (bound.contains(policy->metadata().name()))
+                read.emplace(policy->metadata().name(), compiled(*policy));
         for (const auto& binding : bindings)
             if (const auto policy = read.find(binding->spec().policyname()); policy != read.end())
                 out->push_back({policy->second, read_binding(*binding, *policy->second)});

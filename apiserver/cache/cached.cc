@@ -289,6 +289,11 @@ api::ObjectPtr Cached::object() const {
     }
     CHECK(made != nullptr, "{} was valid when it was cached", key_);
     lock.lock();
+    // Workers get a change at the same time, and each may hold its result for long.
+    if (auto first = object_.lock()) {
+        lock.unlock();
+        return first;
+    }
     object_ = made;
     if (const auto kept = kept_.lock()) kept->object = made;
     return made;

@@ -11,6 +11,7 @@
 #include "api/release.h"
 #include "api/status.h"
 #include "apiserver/discovery/local_api_services.h"
+#include "apiserver/discovery/shared_openapi.h"
 #include "apiserver/proxy/api_services.h"
 #include "apiserver/worker.h"
 #include "schema/custom_resource.h"
@@ -238,36 +239,45 @@ std::string openapi_index(Worker& server) {
     return json::serialize(index);
 }
 
-bool serve_openapi(Worker& server, RequestContext& context, std::string_view path) {
-    if (!path.starts_with("/openapi/")) return false;
-    auto& documents = server.documents();
-    const auto custom = server.definitions().all();
-    if (path == "/openapi/v2") {
-        api::ForeignApis others;
-        for (const auto& remote : server.api_services().versions())
-            others.push_back(&remote.discovery->openapi_v2);
-        const auto accept = context.exchange->header("accept");
-        if (accept.find("com.github.proto-openapi.spec.v2") != std::string_view::npos) {
-            documents.respond(
-                context, "v2pb", [&] { return api::openapi_v2_protobuf(custom, others); },
-                "application/com.github.proto-openapi.spec.v2.v1.0+protobuf");
-            return true;
-        }
-        documents.respond(context, "v2", [&] { return api::openapi_v2_json(custom, others); });
-        return true;
-    }
+api::OpenApiSources openapi_sources(Worker& server) {
+    api::OpenApiSources out;
+    // The versions of a CRD are adjacent.
+    for (const auto* resource : server.definitions().all())
+        if (const auto& crd = resource->custom->shared_definition();
+            out.crds.empty() || out.crds.back() != crd)
+            out.crds.push_back(crd);
+    for (const auto& remote : server.api_services().versions())
+        out.aggregated.emplace_back(remote.discovery, &remote.discovery->openapi_v2);
+    return out;
+}
+
+// False when there is no such document.
+base::Task<bool> serve_openapi(Worker& server, std::shared_ptr<RequestContext> context,
+                               std::string path) {
     if (path == "/openapi/v3") {
-        documents.respond(context, "v3", [&] { return openapi_index(server); });
-        return true;
+        server.documents().respond(*context, path, [&] { return openapi_index(server); });
+        co_return true;
     }
-    constexpr std::string_view kPrefix = "/openapi/v3/";
-    if (!path.starts_with(kPrefix)) return false;
-    const std::string name(path.substr(kPrefix.size()));
-    const auto paths = api::openapi_v3_paths(custom);
-    if (std::find(paths.begin(), paths.end(), name) == paths.end()) return false;
-    documents.respond(context, std::string(path),
-                      [&] { return api::openapi_v3(name, custom).value_or("{}"); });
-    return true;
+    constexpr std::string_view kV3 = "/openapi/v3/";
+    auto format = api::OpenApiFormat::kV2Json;
+    std::string_view content_type = "application/json";
+    std::string name;
+    if (path.starts_with(kV3)) {
+        format = api::OpenApiFormat::kV3Json;
+        name = path.substr(kV3.size());
+    } else if (path != "/openapi/v2") {
+        co_return false;
+    } else if (context->exchange->header("accept").find("com.github.proto-openapi.spec.v2") !=
+               std::string_view::npos) {
+        format = api::OpenApiFormat::kV2Protobuf;
+        // Clients accept "v2@v1.0", but '@' is not allowed in a content type.
+        content_type = "application/com.github.proto-openapi.spec.v2.v1.0+protobuf";
+    }
+    api::OpenApiSources sources = openapi_sources(server);
+    CO_TRY(const auto document,
+           co_await server.openapi().get(format, std::move(name), std::move(sources)));
+    if (document) respond_document(*context, document->text, document->crc32c, content_type);
+    co_return document.has_value();
 }
 
 // A path of discovery in the old form; empty when it is none.
@@ -322,7 +332,7 @@ base::Task<bool> serve_discovery(Worker& server, std::shared_ptr<RequestContext>
                                                                std::move(target)));
             co_return true;
         }
-    if (serve_openapi(server, *context, path)) co_return true;
+    if (path.starts_with("/openapi/")) co_return co_await serve_openapi(server, context, path);
     if ((path == "/api" || path == "/apis") && context->accepted.as == "APIGroupDiscoveryList") {
         auto make = [&] {
             return json::serialize(aggregated(group_versions(server), path == "/api"));

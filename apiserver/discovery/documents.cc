@@ -15,18 +15,23 @@ void Documents::respond(RequestContext& context, const std::string& key,
     Document& document = all_[key];
     if (!document.text) {
         document.text = net::share(make());
-        document.etag =
-            fmt::format("\"{:08x}{:x}\"", base::crc32c(*document.text), document.text->size());
+        document.crc32c = base::crc32c(*document.text);
     }
+    respond_document(context, document.text, document.crc32c, content_type);
+}
+
+void respond_document(RequestContext& context, const net::SharedBytes& text, std::uint32_t crc32c,
+                      std::string_view content_type) {
+    const std::string etag = fmt::format("\"{:08x}{:x}\"", crc32c, text->size());
     net::Response response;
     response.headers = {{"content-type", content_type},
                         {"cache-control", "no-cache, private"},
                         {"vary", "Accept"},
-                        {"etag", document.etag}};
+                        {"etag", etag}};
     response.status = 304;
-    if (context.exchange->header("if-none-match") != document.etag) {
+    if (context.exchange->header("if-none-match") != etag) {
         response.status = 200;
-        response.body = document.text;
+        response.body = text;
     }
     context.exchange->respond(std::move(response));
 }

@@ -1,7 +1,6 @@
 #pragma once
-// Documents: what discovery and OpenAPI answer, which only changes when definitions of custom
-// resources do. Each is made at the first asking. Clients keep it and ask whether it is still the
-// same: kubectl reads hundreds of kilobytes at each apply otherwise. API loop.
+// Documents: one worker's aggregated discovery and OpenAPI index, which change only with CRDs and
+// APIServices. Each is made at its first request. API loop.
 
 #include <cstdint>
 #include <functional>
@@ -12,6 +11,11 @@
 #include "apiserver/http/context.h"
 
 namespace apiserver {
+
+// Responds with `text`, or with 304 to a client that has it: kubectl would otherwise read hundreds
+// of kilobytes at each apply. The ETag is made of the text's `crc32c` and size.
+void respond_document(RequestContext& context, const net::SharedBytes& text, std::uint32_t crc32c,
+                      std::string_view content_type);
 
 class Documents {
   public:
@@ -25,7 +29,7 @@ class Documents {
   private:
     struct Document {
         net::SharedBytes text;
-        std::string etag;
+        std::uint32_t crc32c = 0;
     };
     std::map<std::string, Document> all_;
     std::uint64_t generation_ = 0;

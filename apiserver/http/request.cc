@@ -23,6 +23,7 @@
 #include "base/clock.h"
 #include "kinds/kind_rules.h"
 #include "net/flush.h"
+#include "schema/custom_resource.h"
 
 namespace apiserver {
 namespace {
@@ -75,6 +76,21 @@ auto handler_for(const api::ResourceInfo& resource, const RequestInfo& info)
         default:
             return nullptr;
     }
+}
+
+// Compiles the schema of `resource` in `pool`: a large one would hold up the loop's other requests.
+base::Awaitable<void> compile_aside(base::WorkerPool* pool, const api::CustomResource* resource) {
+    using Compiled = std::shared_ptr<const api::CompiledSchema>;
+    const std::shared_ptr<const api::apiextensions::CustomResourceDefinitionVersion> version(
+        resource->shared_definition(), &resource->version());
+    auto start = [pool, version](base::UniqueFunction<void(Compiled)> resume) {
+        pool->submit([version, resume = std::move(resume)]() mutable {
+            resume(api::CompiledSchema::of(*version));
+        });
+    };
+    const Compiled held = co_await base::suspend<Compiled>(std::move(start));
+    // This finds the held one, unless the CRD has changed meanwhile.
+    (void)resource->schema();
 }
 
 }  // namespace
@@ -332,6 +348,8 @@ base::Task<void> Worker::Request::write_custom(decltype(&handle_get) handler) {
     const std::size_t warnings = context_->warnings.size();
     const api::Budget budget = context_->budget;
     for (int attempt = 1;; ++attempt) {
+        if (!context_->resource->custom->is_compiled())
+            co_await compile_aside(context_->workers, context_->resource->custom);
         const SchemaPin schema(*context_->resource);
         const base::Status done = co_await handler(worker_, context_);
         if (done || !context_->body || attempt == kMaxSchemaAttempts) co_return done;

@@ -67,7 +67,7 @@ base::Task<void> CelRunner::run_aside(const User& user, const api::ResourceInfo*
     CO_TRY_VOID(flow::check_deadline());
     api::Ptr<Crd> crd;
     if (resource != nullptr && resource->custom != nullptr)
-        crd = api::copy(resource->custom->definition());
+        crd = resource->custom->shared_definition();
     const auto work = [&] {
         const auto began = base::thread_cpu_time();
         api::CustomResources table;

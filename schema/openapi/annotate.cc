@@ -27,7 +27,7 @@ std::vector<std::string_view> split_at(char separator, std::string_view text) {
 struct Tables {
     // By schema: the rows of kube-openapi.tsv.
     std::multimap<std::string_view, std::vector<std::string_view>> keywords;
-    // By type and field.
+    // By type and field. The empty field is the type itself.
     std::map<std::pair<std::string_view, std::string_view>, std::string_view> descriptions;
 
     Tables() {
@@ -35,28 +35,54 @@ struct Tables {
             keywords.emplace(line.substr(0, line.find('\t')), split_at('\t', line));
         std::vector<std::string_view> types;
         for (const std::string_view line : split_at('\n', kDescriptions)) {
-            const std::size_t colon = line.find(':');
-            if (!line.starts_with(' '))
-                types = split_at(' ', line);
-            else
-                for (const std::string_view type : types)
-                    descriptions[{type, line.substr(2, colon - 2)}] = line.substr(colon + 2);
+            if (line.empty() || line.starts_with('#')) continue;
+            const std::size_t colon = line.find(": ");
+            const bool is_field = line.starts_with("  ");
+            if (!is_field) types = split_at(' ', line.substr(0, colon));
+            if (colon == std::string_view::npos) continue;
+            for (const std::string_view type : types)
+                descriptions[{type, is_field ? line.substr(2, colon - 2) : ""}] =
+                    line.substr(colon + 2);
+        }
+    }
+
+    // That of the longest suffix of `name` that has one, such as core.v1.Event before Event, or
+    // else that of "*". Empty if there is none.
+    std::string_view description(std::string_view name, std::string_view field) const {
+        for (;;) {
+            if (const auto found = descriptions.find({name, field}); found != descriptions.end())
+                return found->second;
+            if (name == "*") return {};
+            const std::size_t dot = name.find('.');
+            name = dot == std::string_view::npos ? "*" : name.substr(dot + 1);
         }
     }
 };
 
-// The type's section in the API reference of Kubernetes.
-std::string reference_url(std::string_view name) {
+// A sentence with the type's section in the API reference of Kubernetes. Empty for a type that
+// belongs to no API version.
+std::string reference_link(std::string_view name) {
     auto parts = split_at('.', name);
     std::ranges::reverse(parts);
+    if (parts[1].size() != 2 || parts[1][0] != 'v') return {};
     std::string_view group = parts[2];
     for (const ResourceInfo& resource : all_resources())
         if (resource.group.substr(0, resource.group.find('.')) == parts[2]) group = resource.group;
     std::string anchor = boost::to_lower_copy(fmt::format("{}-{}-{}", parts[0], parts[1], group));
     std::ranges::replace(anchor, '.', '-');
     const auto version = split_at('.', kKubernetesVersion);
-    return fmt::format("https://kubernetes.io/docs/reference/generated/kubernetes-api/{}.{}/#{}",
-                       version[0], version[1], anchor);
+    return fmt::format(
+        "See https://kubernetes.io/docs/reference/generated/kubernetes-api/{}.{}/#{}", version[0],
+        version[1], anchor);
+}
+
+// Puts `text` before the description that `schema` has.
+void prepend_description(std::string_view text, boost::json::object* schema) {
+    if (text.empty()) return;
+    auto& description = (*schema)["description"];
+    description = description.is_string()
+                      ? fmt::format("{} {}", text, std::string_view(description.get_string()))
+                      : std::string(text);
 }
 
 }  // namespace
@@ -79,19 +105,13 @@ void annotate(std::string_view name, Dialect dialect, boost::json::value* schema
         // As upstream, version 2 has no defaults.
         if (keyword != "default" || dialect == Dialect::kV3) target[keyword] = value;
     }
-    auto* properties = schema->get_object().if_contains("properties");
-    if (properties == nullptr) return;
-    const std::string link = "See " + reference_url(name);
-    for (auto& property : properties->get_object()) {
-        auto own = kTables.descriptions.find({name.substr(name.rfind('.') + 1), property.key()});
-        if (own == kTables.descriptions.end())
-            own = kTables.descriptions.find({"*", property.key()});
-        std::string text;
-        if (own != kTables.descriptions.end()) text.append(own->second) += ' ';
-        auto& description = property.value().get_object()["description"];
-        if (description.is_string()) text.append(description.get_string()) += ' ';
-        description = text + link;
-    }
+    auto& whole = schema->get_object();
+    prepend_description(reference_link(name), &whole);
+    prepend_description(kTables.description(name, ""), &whole);
+    if (auto* properties = whole.if_contains("properties"))
+        for (auto& property : properties->get_object())
+            prepend_description(kTables.description(name, property.key()),
+                                &property.value().get_object());
 }
 
 }  // namespace api::openapi

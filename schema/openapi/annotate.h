@@ -8,7 +8,8 @@
 
 namespace api::openapi {
 
-// Adds defaults, enums, unions and field descriptions. `name` is such as "io.k8s.api.core.v1.Pod".
+// Adds defaults, enums, unions and the descriptions of schema/openapi/descriptions/. `name` is such
+// as "io.k8s.api.core.v1.Pod". The first call indexes those texts; none is read before.
 void annotate(std::string_view name, Dialect dialect, boost::json::value* schema);
 
 }  // namespace api::openapi

@@ -6,12 +6,12 @@
 
 #include <algorithm>
 #include <boost/json.hpp>
+#include <map>
 
 #include "api/release.h"
 #include "base/bytes.h"
 #include "schema/custom_resource.h"
-#include "schema/openapi/schema.h"
-#include "schema/openapi/v2.h"
+#include "schema/openapi/annotate.h"
 #include "base/ascii.h"
 
 namespace api {
@@ -328,10 +328,6 @@ void Paths::add(const ResourceInfo& r) {
         subresource(one, r, s);
 }
 
-std::string path_of(const ResourceInfo& r) {
-    return (r.group.empty() ? "api/" : "apis/") + r.api_version();
-}
-
 std::string digest(std::string_view bytes) {
     unsigned char out[EVP_MAX_MD_SIZE];
     unsigned int size = 0;
@@ -339,81 +335,86 @@ std::string digest(std::string_view bytes) {
     return base::hex_encode(std::string_view(reinterpret_cast<char*>(out), size));
 }
 
-template <class F>
-void for_all(const ResourceList& custom, F f) {
-    for (const ResourceInfo& r : served_resources())
-        f(r);
-    for (const auto* r : custom)
-        f(*r);
-}
-
-json::object info() {
-    return {{"title", "Kubernetes"}, {"version", emulated_release().first_version()}};
-}
-
-json::object v2_document(const ResourceList& custom, const ForeignApis& others) {
-    Schemas schemas(Dialect::kV2);
-    Paths paths(Dialect::kV2, &schemas);
-    for_all(custom, [&](const ResourceInfo& r) { paths.add(r); });
-    json::object found = paths.take();
-    json::object definitions = schemas.take();
-    for (const auto* other : others) {
-        found.insert(other->paths.begin(), other->paths.end());
-        definitions.insert(other->definitions.begin(), other->definitions.end());
-    }
-    return {{"swagger", "2.0"},
-            {"info", info()},
-            {"paths", std::move(found)},
-            {"definitions", std::move(definitions)}};
-}
-
 }  // namespace
 
-std::vector<std::string> openapi_v3_paths(const ResourceList& custom) {
-    std::vector<std::string> out;
-    for_all(custom, [&](const ResourceInfo& r) {
-        const std::string path = path_of(r);
-        if (std::find(out.begin(), out.end(), path) == out.end()) out.push_back(path);
-    });
-    return out;
+std::string openapi_v3_path(const ResourceInfo& resource) {
+    return (resource.group.empty() ? "api/" : "apis/") + resource.api_version();
 }
 
-std::optional<std::string> openapi_v3(std::string_view path, const ResourceList& custom) {
-    Schemas schemas(Dialect::kV3);
-    Paths paths(Dialect::kV3, &schemas);
-    for_all(custom, [&](const ResourceInfo& r) {
-        if (path_of(r) == path) paths.add(r);
-    });
-    json::object found = paths.take();
-    if (found.empty()) return std::nullopt;
-    return json::serialize(json::object{{"openapi", "3.0.0"},
-                                        {"info", info()},
-                                        {"paths", std::move(found)},
-                                        {"components", json::object{{"schemas", schemas.take()}}}});
+std::vector<std::string> openapi_v3_paths() {
+    std::vector<std::string> out;
+    for (const ResourceInfo& r : served_resources())
+        if (std::string path = openapi_v3_path(r); std::ranges::count(out, path) == 0)
+            out.push_back(std::move(path));
+    out.emplace_back(kOpenApiVersionPath);
+    return out;
 }
 
 std::string openapi_v3_index(const ResourceList& custom) {
     // The documents follow from the program, whose version names them well enough, and from the
     // definitions.
     json::object paths;
-    for (const auto& path : openapi_v3_paths(custom)) {
-        std::string from = path + emulated_release().first_version();
-        for (const auto* r : custom) {
-            const auto& m = r->custom->definition().metadata();
-            if (path_of(*r) == path) from += m.uid() + std::to_string(m.generation());
-        }
-        paths[path] =
+    std::map<std::string, std::string> definitions;
+    for (const auto& path : openapi_v3_paths())
+        paths[path] = nullptr;
+    for (const auto* r : custom) {
+        const auto& m = r->custom->definition().metadata();
+        const std::string path = openapi_v3_path(*r);
+        paths[path] = nullptr;
+        definitions[path] += m.uid() + std::to_string(m.generation());
+    }
+    for (auto& entry : paths) {
+        const std::string path = entry.key();
+        const std::string from = path + emulated_release().first_version() + definitions[path];
+        entry.value() =
             json::object{{"serverRelativeURL", "/openapi/v3/" + path + "?hash=" + digest(from)}};
     }
     return json::serialize(json::object{{"paths", std::move(paths)}});
 }
 
-std::string openapi_v2_json(const ResourceList& custom, const ForeignApis& others) {
-    return json::serialize(v2_document(custom, others));
+openapi::Part openapi::describe_resources(const ResourceList& resources, Dialect dialect) {
+    Schemas schemas(dialect);
+    Paths paths(dialect, &schemas);
+    for (const ResourceInfo* r : resources)
+        paths.add(*r);
+    return {paths.take(), schemas.take(), schemas.messages()};
 }
 
-std::string openapi_v2_protobuf(const ResourceList& custom, const ForeignApis& others) {
-    return openapi::v2_to_protobuf(v2_document(custom, others));
+openapi::Part openapi::describe_messages(const Messages& messages, Dialect dialect) {
+    Schemas schemas(dialect);
+    for (const auto* message : messages)
+        schemas.reference(message);
+    schemas.add_messages();
+    return {{}, schemas.take(), {}};
+}
+
+openapi::Part openapi::describe_version(Dialect dialect) {
+    constexpr std::string_view kName = "io.k8s.apimachinery.pkg.version.Info";
+    const json::array required{"major",     "minor",     "gitVersion", "gitCommit", "gitTreeState",
+                               "buildDate", "goVersion", "compiler",   "platform"};
+    json::object properties;
+    for (const auto& name : required)
+        properties[name.get_string()].emplace_object()["type"] = "string";
+    for (const char* name :
+         {"emulationMajor", "emulationMinor", "minCompatibilityMajor", "minCompatibilityMinor"})
+        properties[name].emplace_object()["type"] = "string";
+    Part out;
+    json::value& schema = out.schemas[kName];
+    schema = {{"type", "object"}, {"properties", std::move(properties)}, {"required", required}};
+    annotate(kName, dialect, &schema);
+
+    json::object get{{"tags", json::array{"version"}}, {"operationId", "getCodeVersion"}};
+    json::object ok{{"schema", Schemas(dialect).reference_to(kName)}};
+    if (dialect == Dialect::kV2)
+        for (const char* key : {"consumes", "produces"})
+            get[key] = json::array{"application/json"};
+    else
+        ok = json::object{{"content", json::object{{"application/json", ok}}}};
+    ok["description"] = "OK";
+    get["responses"] = json::object{{"200", std::move(ok)},
+                                    {"401", json::object{{"description", "Unauthorized"}}}};
+    out.paths["/version/"].emplace_object()["get"] = std::move(get);
+    return out;
 }
 
 }  // namespace api

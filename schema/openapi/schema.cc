@@ -164,7 +164,7 @@ json::object Schemas::reference_to(std::string_view name) const {
 }
 
 json::object Schemas::reference(const Descriptor* d) {
-    add(d);
+    if (seen_.insert(d).second) pending_.push_back(d);
     return reference_to(schema_name(d));
 }
 
@@ -179,11 +179,13 @@ void Schemas::add_custom(const ResourceInfo& r) {
     const std::string name = custom_name(r);
     if (all_.contains(name)) return;
     const auto metadata = reference(meta::ObjectMeta::descriptor()).at("$ref").as_string();
-    json::object schema = dialect_ == Dialect::kV3 ? r.custom->schema().openapi_v3(metadata)
-                                                   : r.custom->schema().openapi_v2(metadata);
+    const auto& version = r.custom->version();
+    const auto* props = version.has_schema() ? &version.schema().openapiv3schema() : nullptr;
+    json::object schema = dialect_ == Dialect::kV3 ? structural::openapi_v3(props, metadata)
+                                                   : structural::openapi_v2(props, metadata);
     schema["x-kubernetes-group-version-kind"] = json::array{gvk(r.api_version(), r.kind)};
     json::array selectable;
-    for (const auto& field : r.custom->version().selectablefields())
+    for (const auto& field : version.selectablefields())
         selectable.push_back(json::object{{"fieldPath", field.jsonpath().substr(1)}});
     if (!selectable.empty()) schema["x-kubernetes-selectable-fields"] = std::move(selectable);
     all_[name] = std::move(schema);
@@ -206,20 +208,21 @@ json::object Schemas::take() {
     for (auto& [name, schema] : all_)
         out[name] = std::move(schema);
     all_.clear();
-    seen_.clear();
     return out;
 }
 
+void Schemas::add_messages() {
+    while (!pending_.empty()) {
+        const Descriptor* const next = pending_.back();
+        pending_.pop_back();
+        add(next);
+    }
+}
+
 void Schemas::add(const Descriptor* d) {
-    if (!seen_.insert(d).second) return;
     const auto form = codec::type_info(d).form;
     json::object schema =
         form == codec::Form::kObject ? object_schema(d) : special(form, d, dialect_);
-    // A conformance test matches "Standard object's metadata".
-    schema["description"] =
-        d == meta::ObjectMeta::descriptor()
-            ? "Standard object's metadata, such as the name, labels and owner references."
-            : fmt::format("{} of the Kubernetes API.", d->name());
     if (const auto it = kinds().find(d->full_name()); it != kinds().end()) {
         json::array list;
         for (const auto& kind : it->second)

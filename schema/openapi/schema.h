@@ -7,6 +7,7 @@
 #include <map>
 #include <set>
 #include <string>
+#include <vector>
 
 #include "api/scheme.h"
 
@@ -29,7 +30,10 @@ struct TypeRef {
     explicit operator bool() const { return message != nullptr || resource != nullptr; }
 };
 
-// Schemas of the types that were asked for, and of all that they refer to.
+using Messages = std::set<const google::protobuf::Descriptor*>;
+
+// Collects the schemas of the custom resources that are referred to, and on request those of the
+// messages.
 class Schemas {
   public:
     explicit Schemas(Dialect dialect) : dialect_(dialect) {}
@@ -37,13 +41,17 @@ class Schemas {
     // {"$ref":…} to the message's schema.
     boost::json::object reference(const google::protobuf::Descriptor* d);
     boost::json::object reference(const TypeRef& type);
-    // By name. The collection is empty after it.
+    boost::json::object reference_to(std::string_view name) const;
+    // Those that have been referred to.
+    const Messages& messages() const { return seen_; }
+    // Adds their schemas, and those of all that they refer to.
+    void add_messages();
+    // The schemas, by name. The collection has none after it.
     boost::json::object take();
 
   private:
     void add(const google::protobuf::Descriptor* d);
     void add_custom(const ResourceInfo& r);
-    boost::json::object reference_to(std::string_view name) const;
     boost::json::object object_schema(const google::protobuf::Descriptor* d);
     void add_fields(const google::protobuf::Descriptor* d, boost::json::object* properties,
                     boost::json::array* required);
@@ -51,7 +59,8 @@ class Schemas {
     boost::json::object value_of(const google::protobuf::FieldDescriptor* f);
 
     Dialect dialect_;
-    std::set<const google::protobuf::Descriptor*> seen_;
+    Messages seen_;
+    std::vector<const google::protobuf::Descriptor*> pending_;  // seen, but not yet added
     std::map<std::string, boost::json::object> all_;
 };
 

@@ -14,9 +14,13 @@ namespace {
 // A message that is being written.
 class Writer {
   public:
-    void text(int field, std::string_view value) {
+    // What precedes a field's value of `size` bytes.
+    void header(int field, std::size_t size) {
         base::append_varint(&out_, static_cast<std::uint64_t>(field) << 3 | 2);
-        base::append_varint(&out_, value.size());
+        base::append_varint(&out_, size);
+    }
+    void text(int field, std::string_view value) {
+        header(field, value.size());
         out_.append(value);
     }
     void flag(int field, bool value) {
@@ -188,24 +192,29 @@ Writer path_item(const json::object& o) {
 
 }  // namespace
 
-std::string v2_to_protobuf(const json::object& document) {
+std::string v2_path(std::string_view path, const json::value& item) {
     Writer out;
-    string_field(&out, 1, document, "swagger");
-    if (const auto* info = object_at(document, "info")) {
-        Writer inner;
-        string_field(&inner, 1, *info, "title");
-        string_field(&inner, 2, *info, "version");
-        out.message(2, inner);
-    }
-    Writer paths;
-    for (const auto& [path, item] : document.at("paths").as_object())
-        paths.message(2, named(path, path_item(fields_of(item))));
-    out.message(8, paths);
-    Writer definitions;
-    for (const auto& [name, value] : document.at("definitions").as_object())
-        definitions.message(1, named(name, schema(fields_of(value))));
-    out.message(9, definitions);
+    out.message(2, named(path, path_item(fields_of(item))));
     return out.take();
+}
+
+std::string v2_definition(std::string_view name, const json::value& definition) {
+    Writer out;
+    out.message(1, named(name, schema(fields_of(definition))));
+    return out.take();
+}
+
+Frame v2_frame(const json::object& info, std::size_t paths_bytes, std::size_t definitions_bytes) {
+    Writer inner;
+    string_field(&inner, 1, info, "title");
+    string_field(&inner, 2, info, "version");
+    Writer before_paths;
+    before_paths.text(1, "2.0");
+    before_paths.message(2, inner);
+    before_paths.header(8, paths_bytes);
+    Writer before_definitions;
+    before_definitions.header(9, definitions_bytes);
+    return {before_paths.take(), before_definitions.take(), "", ""};
 }
 
 }  // namespace api::openapi

@@ -86,20 +86,27 @@ void simplify(json::object* schema) {
     for_each_child(schema, simplify);
 }
 
+bool is_structural(const Props* props) {
+    if (props == nullptr) return false;
+    FieldErrors errors;
+    check_structure(*props, "", &errors);
+    return errors.empty();
+}
+
 }  // namespace
 
-json::object Schema::openapi_v3(std::string_view metadata_ref) const {
-    if (props_ == nullptr) return {{"type", "object"}};
-    json::object out = to_value(*props_).as_object();
+json::object openapi_v3(const Props* props, std::string_view metadata_ref) {
+    if (!is_structural(props)) return {{"type", "object"}};
+    json::object out = to_value(*props).as_object();
     add_meta(&out, metadata_ref);
     describe_embedded(&out, metadata_ref);
     return out;
 }
 
-json::object Schema::openapi_v2(std::string_view metadata_ref) const {
+json::object openapi_v2(const Props* props, std::string_view metadata_ref) {
     // Anything more would make old clients refuse the fields that are not described.
-    if (props_ == nullptr || root_->preserve_unknown) return {{"type", "object"}};
-    json::object out = to_value(*props_).as_object();
+    if (!is_structural(props) || props->xkubernetespreserveunknownfields()) return {{"type", "object"}};
+    json::object out = to_value(*props).as_object();
     simplify(&out);
     add_meta(&out, metadata_ref);
     describe_embedded(&out, metadata_ref);

@@ -55,7 +55,7 @@ class Pruner {
 }  // namespace
 
 void Schema::prune(json::object* object, std::vector<std::string>* dropped, Nulls nulls) const {
-    if (props_ == nullptr) return;
+    if (!is_given_) return;
     const std::size_t before = dropped == nullptr ? 0 : dropped->size();
     Pruner(dropped).fields(object, root_.get(), true, root_->preserve_unknown, Path());
     drop_nulls(object, root_.get(), nulls);

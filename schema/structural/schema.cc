@@ -30,7 +30,7 @@ std::shared_ptr<const Schema> Schema::make(const Props* props, FieldErrors* erro
     check_structure(*props, std::string(path), &found);
     if (errors != nullptr) errors->insert(errors->end(), found.begin(), found.end());
     if (!found.empty()) return nullptr;
-    out->props_ = std::make_unique<Props>(*props);
+    out->is_given_ = true;
     out->root_ = compile(*props, true);
     return out;
 }

@@ -62,18 +62,19 @@ class Schema {
     // Whether an x-kubernetes-validations rule can read the spec.
     bool has_rules_on_spec() const;
 
-    // The schema as JSON for OpenAPI v3 documents, with apiVersion, kind and metadata described.
-    // `metadata_ref` is where the document has ObjectMeta ("#/components/schemas/…").
-    boost::json::object openapi_v3(std::string_view metadata_ref) const;
-    // The same for v2, without what v2 cannot say.
-    boost::json::object openapi_v2(std::string_view metadata_ref) const;
-
     const Node& root() const { return *root_; }
 
   private:
     Schema();
     std::unique_ptr<const Node> root_;
-    std::unique_ptr<const Props> props_;  // null when there is none
+    bool is_given_ = false;  // make() got props
 };
+
+// A schema as JSON for OpenAPI v3 documents, with apiVersion, kind and metadata described. One that
+// is null or not structural allows any object. `metadata_ref` is where the document has ObjectMeta
+// ("#/components/schemas/…"). Nothing is compiled.
+boost::json::object openapi_v3(const Props* props, std::string_view metadata_ref);
+// The same for v2, without what v2 cannot say.
+boost::json::object openapi_v2(const Props* props, std::string_view metadata_ref);
 
 }  // namespace api::structural

@@ -1,6 +1,8 @@
 #!/usr/bin/env python3
 """Compares the schemas and operations of OpenAPI v2 and v3 with those of the Go module, except their prose.
 
+Of that, it checks only that each field whose description mentions a deprecation upstream does so here.
+
 With --record, it writes the keywords that the protobuf messages do not carry to api/facts/kube-openapi.tsv instead.
 """
 
@@ -125,6 +127,15 @@ def count_differences(title: str, expected: dict[tuple[str, ...], Any], found: d
     return len(different)
 
 
+def deprecated_fields(schemas: dict[str, Any]) -> set[tuple[str, str]]:
+    return {
+        (name, field)
+        for name, schema in schemas.items()
+        for field, facts in schema.get("properties", {}).items()
+        if "deprecated" in facts.get("description", "").lower()
+    }
+
+
 def main():
     upstream.DIRECTORY.mkdir(parents=True, exist_ok=True)
     source, api = upstream.source(), LoneApi("openapi", COXSWAIN)
@@ -150,7 +161,9 @@ def main():
     different += count_differences(
         "v2", facts_of([theirs], definitions, paths), facts_of([ours], ours["definitions"], paths)
     )
-    return bool(different)
+    unmarked = deprecated_fields(schemas) - deprecated_fields(schemas_of(served))
+    print(f"fields that are deprecated only upstream: {sorted(unmarked)}")
+    return bool(different or unmarked)
 
 
 sys.exit(main())

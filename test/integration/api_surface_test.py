@@ -5,9 +5,11 @@ With KUBE_APISERVER, it runs against upstream's server. The tests whose names en
 """
 
 import base64
+import csv
 import hashlib
 import json
 import pathlib
+import re
 import socket
 
 from harness import SOURCE, contains, equal, eventually, main, run
@@ -96,19 +98,63 @@ def openapi_has_defaults_enums_and_upstreams_operation_ids():
     equal(document["paths"]["/api/v1/pods"]["get"]["operationId"], "listCoreV1PodForAllNamespaces")
 
 
-def every_description_belongs_to_a_field_1_37():
-    served = {
-        (name.rpartition(".")[2], field)
+def descriptions() -> dict[tuple[str, str], str]:
+    """The written texts, by type and field. The empty field is the type itself."""
+    out, types = {}, []
+    for file in (SOURCE / "schema/openapi/descriptions").iterdir():
+        for line in file.read_text().splitlines():
+            head, _, text = line.partition(": ")
+            if not line.startswith((" ", "#")):
+                types = head.split()
+            for name in types if text and not line.startswith("#") else []:
+                key = name, head.strip() if line.startswith(" ") else ""
+                equal(out.setdefault(key, text), text, f"{key} has two descriptions")
+    return out
+
+
+def every_field_and_kind_is_described_1_37() -> None:
+    written, used, missing = descriptions(), set(), []
+    for name, schema in get("/openapi/v2")["definitions"].items():
+        if not name.startswith("io.k8s.") or name.endswith((".Thing", ".ThingList")):
+            continue
+        parts = name.split(".")
+        suffixes = [".".join(parts[i:]) for i in range(len(parts))] + ["*"]
+        is_kind = "x-kubernetes-group-version-kind" in schema and not name.endswith("List")
+        for field, facts in {"": schema, **schema.get("properties", {})}.items():
+            if key := next(((one, field) for one in suffixes if (one, field) in written), None):
+                used.add(key)
+                equal(facts["description"][: len(written[key])], written[key], f"{name}.{field}")
+            elif field or is_kind:
+                missing.append(f"{name}.{field}")
+    equal(missing, [], "without a description")
+    equal(written.keys() - used, set(), "descriptions of no field")
+
+
+def descriptions_name_deprecations_and_disabled_gates_1_37() -> None:
+    def table(name: str) -> list[dict[str, str]]:
+        return list(csv.DictReader((SOURCE / "api/facts" / name).read_text().splitlines(), delimiter="\t"))
+
+    off = {row["gate"] for row in table("kube-gates.tsv") if row["default"] == "0"}
+    gated = {(row["message"], row["proto_name"], row["gate"]) for row in table("kube-gated-fields.tsv")}
+    fields = {
+        (name.rpartition(".")[2], field): facts.get("description", "")
         for name, schema in get("/openapi/v2")["definitions"].items()
         for field, facts in schema.get("properties", {}).items()
-        if not facts.get("description", "See ").startswith(("See ", "Default: "))
     }
-    types = []
-    for line in (SOURCE / "schema/openapi/descriptions.txt").read_text().splitlines():
-        if line.startswith(" "):
-            equal({(name, line.split(":")[0].strip()) for name in types if name != "*"} - served, set())
-        else:
-            types = line.split()
+    pattern = r"no effect, because the feature gate (\w+) is off"
+    named = {(*key, gate) for key, text in fields.items() for gate in re.findall(pattern, text)}
+    equal(named ^ {row for row in gated if row[2] in off and row[:2] in fields}, set())
+    for key in ("PodSpec", "serviceAccount"), ("Volume", "gitRepo"), ("ServiceSpec", "externalIPs"):
+        equal(fields[key].startswith("Deprecated"), True, fields[key])
+
+
+def openapi_describes_the_version_endpoint() -> None:
+    v3 = get(get("/openapi/v3")["paths"]["version"]["serverRelativeURL"])
+    v2 = get("/openapi/v2")
+    for document, schemas in (v3, v3["components"]["schemas"]), (v2, v2["definitions"]):
+        equal(document["paths"]["/version/"]["get"]["operationId"], "getCodeVersion")
+        schema = schemas["io.k8s.apimachinery.pkg.version.Info"]
+        equal(set(schema["required"]) <= get("/version/").keys() <= schema["properties"].keys(), True)
 
 
 def the_server_has_an_identity_lease_and_tracks_legacy_tokens():
@@ -204,7 +250,9 @@ main(
         an_unqualified_finalizer_gets_a_warning,
         discovery_is_ordered_by_priority_and_hides_shadowed_crds,
         openapi_has_defaults_enums_and_upstreams_operation_ids,
-        every_description_belongs_to_a_field_1_37,
+        every_field_and_kind_is_described_1_37,
+        descriptions_name_deprecations_and_disabled_gates_1_37,
+        openapi_describes_the_version_endpoint,
         the_server_has_an_identity_lease_and_tracks_legacy_tokens,
         a_restored_binding_keeps_anonymous_users_out,
         a_replaced_default_role_or_binding_is_not_taken_for_an_old_one,

@@ -130,6 +130,26 @@ def a_crd_that_one_worker_shows_as_established_is_served_by_all():
         equal([item["apiVersion"] for item in items], ["example.test/v2"] * len(apis))
 
 
+def openapi_is_built_once_and_off_the_workers() -> None:
+    def fetch(api) -> tuple[str, str]:
+        _, headers, text = api.send("GET", "/openapi/v2", {}, None)
+        return headers["etag"], json.loads(text)["definitions"]["test.example.v1.Widget"].get("description", "")
+
+    def cpu_of_builder() -> int:
+        return cpu_by_thread()["api-openapi"]
+
+    with concurrent.futures.ThreadPoolExecutor(len(apis)) as pool:
+        found = set(pool.map(fetch, apis))
+    equal(len(found), 1)
+    whole = cpu_of_builder()
+    patch = [{"op": "add", "path": "/spec/versions/0/schema/openAPIV3Schema/description", "value": "Changed."}]
+    crd = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions/widgets.example.test"
+    equal(first.send("PATCH", crd, {"Content-Type": "application/json-patch+json"}, json.dumps(patch))[0], 200)
+    changed = {fetch(api) for api in apis}
+    equal(([text for _, text in changed], changed == found), (["Changed."], False))
+    equal(cpu_of_builder() - whole < whole / 2, True, f"nanoseconds: {whole}, then {cpu_of_builder() - whole}")
+
+
 def pages_show_the_revision_of_the_first_page():
     maps = config_maps("paged")
     eventually("the CA is published", lambda: first.expect(200, "GET", maps + "/kube-root-ca.crt"))
@@ -233,6 +253,7 @@ main(
         a_request_sees_what_another_worker_acknowledged,
         all_watchers_get_all_events_in_order,
         a_crd_that_one_worker_shows_as_established_is_served_by_all,
+        openapi_is_built_once_and_off_the_workers,
         pages_show_the_revision_of_the_first_page,
         controllers_and_the_scheduler_work_through_the_workers,
         pods_that_admission_takes_from_their_owner_are_created_once,

@@ -71,6 +71,21 @@ TEST(CustomResources, AreWhatADefinitionServes) {
     EXPECT_EQ(table.find("example.com", "v2beta1", "widgets"), nullptr);
 }
 
+TEST(CustomResources, TablesShareEqualSchemasOnly) {
+    const auto with_field = [](const std::string& name) {
+        return definition(R"({"name":"v1","served":true,"storage":true,"schema":{"openAPIV3Schema":)"
+                          R"({"type":"object","properties":{")" +
+                          name + R"(":{"type":"string"}}}}})");
+    };
+    api::CustomResources one, equal, different;
+    one.set(with_field("a"));
+    equal.set(with_field("a"));
+    different.set(with_field("b"));
+    EXPECT_EQ(&one.all()[0]->custom->schema(), &equal.all()[0]->custom->schema());
+    EXPECT_EQ(&one.all()[0]->custom->type(), &equal.all()[0]->custom->type());
+    EXPECT_NE(&one.all()[0]->custom->schema(), &different.all()[0]->custom->schema());
+}
+
 TEST(CustomResources, OldVersionsSayWhatToUse) {
     api::CustomResources table;
     table.set(

@@ -1,5 +1,6 @@
 #include "schema/openapi/openapi.h"
 
+#include <fmt/format.h>
 #include <google/protobuf/descriptor.pb.h>
 #include <google/protobuf/dynamic_message.h>
 #include <gtest/gtest.h>
@@ -8,7 +9,9 @@
 #include <set>
 #include <sstream>
 
+#include "api/codec/json.h"
 #include "api/scheme.h"
+#include "schema/openapi/documents.h"
 
 namespace {
 
@@ -22,6 +25,15 @@ json::object parse(const std::string& text) {
     auto value = json::parse(text, ec, {}, options);
     EXPECT_FALSE(ec) << ec.message();
     return value.is_object() ? value.get_object() : json::object();
+}
+
+using Format = api::OpenApiFormat;
+
+// Of a new server. Empty if there is no such document.
+std::string document_of(Format format, const std::string& path = "",
+                        const api::OpenApiSources& sources = {}) {
+    const auto found = api::OpenApiDocuments().get(format, path, sources);
+    return found ? *found->text : "";
 }
 
 // Calls `f` with every object in a document.
@@ -48,19 +60,20 @@ void check_references(const json::object& document, const json::object& schemas,
         ASSERT_TRUE(to.starts_with(prefix)) << to;
         EXPECT_TRUE(schemas.contains(to.substr(prefix.size()))) << to;
     });
-    EXPECT_GT(references, 20);
+    EXPECT_GT(references, document.at("paths").as_object().size() == 1 ? 0 : 20);
 }
 
 TEST(OpenApi, EveryGroupVersionHasAWholeDocument) {
     const auto paths = api::openapi_v3_paths();
     EXPECT_GT(paths.size(), 15U);
     const auto index = parse(api::openapi_v3_index());
-    EXPECT_FALSE(api::openapi_v3("apis/nope/v1").has_value());
+    EXPECT_EQ(document_of(Format::kV3Json, "apis/nope/v1"), "");
+    EXPECT_EQ(document_of(Format::kV3Json, ""), "");
     for (const auto& path : paths) {
         SCOPED_TRACE(path);
         const std::string_view url = index.at("paths").at(path).at("serverRelativeURL").as_string();
         EXPECT_TRUE(url.starts_with("/openapi/v3/" + path + "?hash="));
-        const auto document = parse(api::openapi_v3(path).value_or(""));
+        const auto document = parse(document_of(Format::kV3Json, path));
         ASSERT_FALSE(document.empty());
         const auto& schemas = document.at("components").at("schemas").as_object();
         check_references(document, schemas, "#/components/schemas/");
@@ -74,7 +87,7 @@ TEST(OpenApi, EveryGroupVersionHasAWholeDocument) {
     for (const auto& r : api::all_resources()) {
         if (!r.has_verb("patch")) continue;
         const std::string root = (r.group.empty() ? "api/" : "apis/") + r.api_version();
-        const auto document = parse(api::openapi_v3(root).value_or(""));
+        const auto document = parse(document_of(Format::kV3Json, root));
         const std::string path = "/" + root + (r.namespaced ? "/namespaces/{namespace}/" : "/") +
                                  std::string(r.plural) + "/{name}";
         const auto& patch = document.at("paths").at(path).at("patch");
@@ -90,7 +103,7 @@ TEST(OpenApi, EveryGroupVersionHasAWholeDocument) {
 }
 
 TEST(OpenApi, SchemasSayWhatUpstreamsSay) {
-    const auto document = parse(api::openapi_v3("apis/apps/v1").value());
+    const auto document = parse(document_of(Format::kV3Json, "apis/apps/v1"));
     const auto& schemas = document.at("components").at("schemas").as_object();
     const auto& deployment = schemas.at("io.k8s.api.apps.v1.Deployment");
     EXPECT_EQ(deployment.at("x-kubernetes-group-version-kind"),
@@ -127,6 +140,64 @@ TEST(OpenApi, SchemasSayWhatUpstreamsSay) {
                   .at("additionalProperties")
                   .at("$ref"),
               "#/components/schemas/io.k8s.apimachinery.pkg.api.resource.Quantity");
+}
+
+api::Ptr<api::apiextensions::CustomResourceDefinition> crd_of(std::string_view group, int revision,
+                                                              std::string_view kind = "Thing") {
+    auto out = std::make_shared<api::apiextensions::CustomResourceDefinition>();
+    EXPECT_TRUE(api::from_json(R"({
+        "spec": {"scope": "Cluster", "versions": [{"name": "v1", "served": true, "storage": true}]},
+        "status": {"acceptedNames": {"plural": "things"},
+                   "conditions": [{"type": "Established", "status": "True"}]}})",
+                               out.get()));
+    out->mutable_metadata()->set_name(fmt::format("things.{}", group));
+    out->mutable_metadata()->set_resourceversion(std::to_string(revision));
+    out->mutable_spec()->set_group(std::string(group));
+    out->mutable_status()->mutable_acceptednames()->set_kind(std::string(kind));
+    auto* schema = out->mutable_spec()->mutable_versions(0)->mutable_schema();
+    schema->mutable_openapiv3schema()->set_type("object");
+    schema->mutable_openapiv3schema()->set_description(fmt::format("revision {}", revision));
+    return out;
+}
+
+TEST(OpenApi, AChangeOfOneCrdRebuildsOnlyItsPart) {
+    const auto other = std::make_shared<api::ForeignApi>();
+    other->paths["/apis/c.test/v1/"] = json::object{};
+    other->definitions["test.a.v1.Thing"] = json::object{{"description", "of the other server"}};
+    api::OpenApiSources sources{{crd_of("a.test", 1), crd_of("b.test", 2)}, {other}};
+    api::OpenApiDocuments documents;
+    const auto v2 = [&] { return documents.get(Format::kV2Json, "", sources).value().text; };
+    const auto first = v2();
+    const auto of_b = documents.get(Format::kV3Json, "apis/b.test/v1", sources).value().text;
+    const std::size_t built = documents.parts_built();
+    EXPECT_EQ(v2(), first);
+
+    sources.crds[0] = crd_of("a.test", 3);
+    std::string expected = *first;
+    expected.replace(expected.find("revision 1"), 10, "revision 3");
+    EXPECT_TRUE(*v2() == expected);
+    EXPECT_EQ(documents.get(Format::kV3Json, "apis/b.test/v1", sources).value().text, of_b);
+    EXPECT_EQ(documents.parts_built(), built + 1);
+    EXPECT_EQ(first.use_count(), 1) << "a part still holds the previous document";
+
+    // The definition that the CRD has hidden appears.
+    sources.crds = {crd_of("d.test", 4)};
+    EXPECT_EQ(parse(*v2()).at("definitions").at("test.a.v1.Thing").at("description"),
+              "of the other server");
+    EXPECT_EQ(v2()->find("b.test"), std::string::npos);
+    EXPECT_EQ(of_b.use_count(), 1) << "the document of a deleted group is still held";
+    EXPECT_FALSE(documents.get(Format::kV3Json, "apis/b.test/v1", sources));
+    EXPECT_EQ(documents.parts_built(), built + 2);
+}
+
+TEST(OpenApi, ACrdCannotReplaceTheSchemaOfABuiltInType) {
+    const api::OpenApiSources sources{
+        {crd_of("meta.apis.pkg.apimachinery.k8s.io", 1, "ObjectMeta")}, {}};
+    const auto document =
+        parse(document_of(Format::kV3Json, "apis/meta.apis.pkg.apimachinery.k8s.io/v1", sources));
+    const auto& schema =
+        document.at("components").at("schemas").at("io.k8s.apimachinery.pkg.apis.meta.v1.ObjectMeta");
+    EXPECT_TRUE(schema.at("properties").as_object().contains("labels"));
 }
 
 // The messages of openapi.v2 that are used, as lines of "message field number type [repeated]".
@@ -249,7 +320,7 @@ bool fully_known(const pb::Message& m) {
 }
 
 TEST(OpenApi, VersionTwoIsTheSameInProtobuf) {
-    const auto document = parse(api::openapi_v2_json());
+    const auto document = parse(document_of(Format::kV2Json));
     EXPECT_EQ(document.at("swagger"), "2.0");
     const auto& definitions = document.at("definitions").as_object();
     EXPECT_GT(definitions.size(), 500U);
@@ -260,7 +331,7 @@ TEST(OpenApi, VersionTwoIsTheSameInProtobuf) {
     pb::DynamicMessageFactory factory;
     std::unique_ptr<pb::Message> message(
         factory.GetPrototype(file->FindMessageTypeByName("Document"))->New());
-    ASSERT_TRUE(message->ParseFromString(api::openapi_v2_protobuf()));
+    ASSERT_TRUE(message->ParseFromString(document_of(Format::kV2Protobuf)));
     EXPECT_TRUE(fully_known(*message));
     const std::string text = message->DebugString();
     const auto count = [&](std::string_view what) {

@@ -27,7 +27,8 @@ std::string at(const boost::json::object& schema, std::string_view pointer) {
 }
 
 TEST(OpenApi, V3SaysAll) {
-    const auto out = structural_test::schema(kSchema)->openapi_v3("#/m");
+    const auto props = structural_test::message<api::structural::Props>(kSchema);
+    const auto out = api::structural::openapi_v3(&props, "#/m");
     EXPECT_EQ(at(out, "/properties/metadata"), R"({"$ref":"#/m"})");
     EXPECT_EQ(at(out, "/properties/kind/type"), R"("string")");
     EXPECT_EQ(at(out, "/properties/spec/required"), R"(["a","b"])");
@@ -39,7 +40,8 @@ TEST(OpenApi, V3SaysAll) {
 }
 
 TEST(OpenApi, V2LeavesOutWhatItCannotSay) {
-    const auto out = structural_test::schema(kSchema)->openapi_v2("#/m");
+    const auto props = structural_test::message<api::structural::Props>(kSchema);
+    const auto out = api::structural::openapi_v2(&props, "#/m");
     EXPECT_EQ(at(out, "/properties/spec/required"), R"(["b"])");
     EXPECT_EQ(at(out, "/properties/spec/properties/a"), R"({"minLength":1})");
     EXPECT_EQ(at(out, "/properties/spec/properties/c"), R"({"x-kubernetes-int-or-string":true})");
@@ -47,8 +49,14 @@ TEST(OpenApi, V2LeavesOutWhatItCannotSay) {
               R"({"x-kubernetes-preserve-unknown-fields":true})");
     EXPECT_EQ(at(out, "/properties/spec/properties/b/description"), "\"letters\"");
     const auto open =
-        structural_test::schema("{type: object, x-kubernetes-preserve-unknown-fields: true}");
-    EXPECT_EQ(api::json_text(open->openapi_v2("#/m")), R"({"type":"object"})");
+        structural_test::message<api::structural::Props>("{type: object, x-kubernetes-preserve-unknown-fields: true}");
+    EXPECT_EQ(api::json_text(api::structural::openapi_v2(&open, "#/m")), R"({"type":"object"})");
+}
+
+TEST(OpenApi, ASchemaThatIsNotStructuralAllowsAnyObject) {
+    const auto untyped = structural_test::message<api::structural::Props>("{properties: {a: {}}}");
+    EXPECT_EQ(api::json_text(api::structural::openapi_v3(&untyped, "#/m")), R"({"type":"object"})");
+    EXPECT_EQ(api::json_text(api::structural::openapi_v2(nullptr, "#/m")), R"({"type":"object"})");
 }
 
 }  // namespace
