@@ -227,6 +227,25 @@ TEST_F(ThreeWorkers, ShareCustomResources) {
     patch_together(kWidgets, R"("apiVersion":"example.com/v1","kind":"Widget")", R"({"size":1})");
 }
 
+TEST_F(ThreeWorkers, ShareOpenApiDocumentsWhileCrdsChange) {
+    std::list<std::thread> threads;
+    for (Caller& caller : callers_)
+        threads.emplace_back([&, own = threads.size()] {
+            caller.expect(201, "POST", "/apis/apiextensions.k8s.io/v1/customresourcedefinitions",
+                          fmt::format(R"({{"metadata":{{"name":"k{0}s.example.com"}},"spec":{{
+                "group":"example.com","scope":"Cluster","names":{{"plural":"k{0}s","kind":"K{0}"}},
+                "versions":[{{"name":"v1","served":true,"storage":true,
+                  "schema":{{"openAPIV3Schema":{{"type":"object"}}}}}}]}}}})",
+                                      own));
+            caller.await_ok(fmt::format("/apis/example.com/v1/k{}s", own));
+            EXPECT_NE(caller.expect(200, "GET", "/openapi/v3/apis/example.com/v1")
+                          .find(fmt::format("com.example.v1.K{}List", own)),
+                      std::string::npos);
+        });
+    for (std::thread& thread : threads)
+        thread.join();
+}
+
 TEST_F(ThreeWorkers, ShareTheChargesOfAQuota) {
     const std::string quotas = "/api/v1/namespaces/default/resourcequotas";
     callers_.front().expect(201, "POST", quotas, R"({"metadata":{"name":"q"}})");
