@@ -49,7 +49,8 @@ bool is_built_in(std::string_view group, std::string_view plural) {
                        [&](const auto& r) { return r.group == group && r.plural == plural; });
 }
 
-std::shared_ptr<const structural::Schema> schema_of(const CustomResourceDefinitionVersion& version) {
+std::shared_ptr<const structural::Schema> schema_of(
+    const CustomResourceDefinitionVersion& version) {
     if (version.has_schema())
         if (auto made = structural::Schema::make(&version.schema().openapiv3schema())) return made;
     // Of a definition that was stored without being checked, nothing is known.

@@ -9,10 +9,10 @@
 #include <map>
 
 #include "api/release.h"
+#include "base/ascii.h"
 #include "base/bytes.h"
 #include "schema/custom_resource.h"
 #include "schema/openapi/annotate.h"
-#include "base/ascii.h"
 
 namespace api {
 

@@ -1,6 +1,6 @@
 #pragma once
-// OpenAPI v2 in Protobuf: the messages of gnostic's openapi.v2, which older kubectl reads. What this
-// project's documents do not use is not carried over. Pure.
+// OpenAPI v2 in Protobuf: the messages of gnostic's openapi.v2, which older kubectl reads. What
+// this project's documents do not use is not carried over. Pure.
 
 #include <boost/json/object.hpp>
 #include <cstddef>

@@ -105,7 +105,8 @@ json::object openapi_v3(const Props* props, std::string_view metadata_ref) {
 
 json::object openapi_v2(const Props* props, std::string_view metadata_ref) {
     // Anything more would make old clients refuse the fields that are not described.
-    if (!is_structural(props) || props->xkubernetespreserveunknownfields()) return {{"type", "object"}};
+    if (!is_structural(props) || props->xkubernetespreserveunknownfields())
+        return {{"type", "object"}};
     json::object out = to_value(*props).as_object();
     simplify(&out);
     add_meta(&out, metadata_ref);

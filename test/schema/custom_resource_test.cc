@@ -73,9 +73,10 @@ TEST(CustomResources, AreWhatADefinitionServes) {
 
 TEST(CustomResources, TablesShareEqualSchemasOnly) {
     const auto with_field = [](const std::string& name) {
-        return definition(R"({"name":"v1","served":true,"storage":true,"schema":{"openAPIV3Schema":)"
-                          R"({"type":"object","properties":{")" +
-                          name + R"(":{"type":"string"}}}}})");
+        return definition(
+            R"({"name":"v1","served":true,"storage":true,"schema":{"openAPIV3Schema":)"
+            R"({"type":"object","properties":{")" +
+            name + R"(":{"type":"string"}}}}})");
     };
     api::CustomResources one, equal, different;
     one.set(with_field("a"));

@@ -195,8 +195,9 @@ TEST(OpenApi, ACrdCannotReplaceTheSchemaOfABuiltInType) {
         {crd_of("meta.apis.pkg.apimachinery.k8s.io", 1, "ObjectMeta")}, {}};
     const auto document =
         parse(document_of(Format::kV3Json, "apis/meta.apis.pkg.apimachinery.k8s.io/v1", sources));
-    const auto& schema =
-        document.at("components").at("schemas").at("io.k8s.apimachinery.pkg.apis.meta.v1.ObjectMeta");
+    const auto& schema = document.at("components")
+                             .at("schemas")
+                             .at("io.k8s.apimachinery.pkg.apis.meta.v1.ObjectMeta");
     EXPECT_TRUE(schema.at("properties").as_object().contains("labels"));
 }
 

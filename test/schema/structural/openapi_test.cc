@@ -48,8 +48,8 @@ TEST(OpenApi, V2LeavesOutWhatItCannotSay) {
     EXPECT_EQ(at(out, "/properties/spec/properties/d"),
               R"({"x-kubernetes-preserve-unknown-fields":true})");
     EXPECT_EQ(at(out, "/properties/spec/properties/b/description"), "\"letters\"");
-    const auto open =
-        structural_test::message<api::structural::Props>("{type: object, x-kubernetes-preserve-unknown-fields: true}");
+    const auto open = structural_test::message<api::structural::Props>(
+        "{type: object, x-kubernetes-preserve-unknown-fields: true}");
     EXPECT_EQ(api::json_text(api::structural::openapi_v2(&open, "#/m")), R"({"type":"object"})");
 }
 
