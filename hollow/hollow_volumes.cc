@@ -1,5 +1,7 @@
 #include "hollow/hollow_volumes.h"
 
+#include <algorithm>
+
 #include "api/proto/core_v1_node.pb.h"
 #include "api/proto/storage_v1.pb.h"
 #include "api/quantity.h"
@@ -139,7 +141,8 @@ base::Task<void> HollowVolumes::reconcile(std::string key) {
         volume->mutable_spec()->mutable_persistentvolumesource()->mutable_csi()->set_driver(
             std::string(provisioner));
     const std::string selected(api::annotation(*claim, "volume.kubernetes.io/selected-node"));
-    if (provisioner != kProvisioner && !selected.empty()) {
+    const bool is_shared = std::ranges::count(claim->spec().accessmodes(), "ReadWriteMany") > 0;
+    if (provisioner != kProvisioner && !selected.empty() && !is_shared) {
         CO_TRY(const auto node, co_await client_->get<api::core::Node>("", selected));
         restrict_to_zone_of(*node, volume.get());
     }

@@ -14,7 +14,7 @@ namespace tools {
 class HollowVolumes final : public api::Controller {
   public:
     // kAll also provisions for the StorageClasses of all other drivers, in the zone of the node
-    // that the scheduler has selected.
+    // that the scheduler has selected, unless the volume is ReadWriteMany.
     enum class Classes { kOwn, kAll };
 
     HollowVolumes(base::Loop& loop, std::shared_ptr<api::Client> client,

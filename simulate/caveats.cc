@@ -43,7 +43,11 @@ constexpr DoubtText kDoubts[] = {
     {Doubt::kAutoscaler, "autoscaler",
      "The input lacks the autoscaler's settings, so it is assumed to do nothing for"},
     {Doubt::kCustomWorkloads, "custom-workloads",
-     "No operator creates the pods of these manifests, so they are assumed to need none"},
+     "Operators own or scale the pods of these, but do not run, so they are assumed not to matter"},
+    {Doubt::kCoverage, "coverage",
+     "These manifests have no serving pod to judge, and are assumed not to matter"},
+    {Doubt::kRemoved, "removed",
+     "The baseline judged these, but they are gone, and are assumed to be no longer needed"},
 };
 
 }  // namespace
@@ -56,6 +60,11 @@ base::Result<Doubt> parse_doubt(const std::string& name) {
     }
     return base::invalid_argument(
         fmt::format("unknown assumption \"{}\"; use {}", name, fmt::join(names, ", ")));
+}
+
+bool is_about_coverage(Doubt doubt) {
+    return doubt == Doubt::kCustomWorkloads || doubt == Doubt::kCoverage ||
+           doubt == Doubt::kRemoved;
 }
 
 const char* doubt_name(Doubt doubt) {

@@ -32,7 +32,13 @@ enum class Doubt {
     kWebhooks,
     kAutoscaler,
     kCustomWorkloads,
+    kCoverage,
+    kRemoved,
 };
+
+// Whether it stands for something that was not judged. No baseline excuses such a doubt, and it
+// counts even if its workload is not disturbed.
+bool is_about_coverage(Doubt doubt);
 
 // By the name that `assume` takes. InvalidArgument lists the names.
 base::Result<Doubt> parse_doubt(const std::string& name);

@@ -4,10 +4,12 @@
 
 #include <algorithm>
 
-#include "simulate/cures.h"
+#include "simulate/fewest_cures.h"
 #include "simulate/forks.h"
 #include "simulate/model/autoscaling.h"
+#include "simulate/model/default_cluster.h"
 #include "simulate/model/nodes.h"
+#include "simulate/report/coverage.h"
 #include "simulate/report/report.h"
 #include "simulate/report/verdict.h"
 #include "simulate/simulation.h"
@@ -18,17 +20,14 @@ namespace {
 // A cure may need another: a second replica needs room.
 constexpr int kCureRounds = 3;
 
-// One workload with one cause, over all trials of a round.
-struct Weakness {
-    Finding worst;
-    json::array trials;  // their names, that of `worst` first
-    Cure cure;
-    bool is_follow_up = false;  // it appeared once other cures were applied
-};
-
 // All trials from one state of the cluster.
 struct Round {
-    explicit Round(json::array results) : runs(std::move(results)) {
+    Round(json::array results, const Coverage& covered)
+        : runs(std::move(results)), coverage(covered.to_json()), verdict(worst_verdict(runs)) {
+        for (const Finding& loss : covered.losses()) {
+            weaknesses.push_back({loss});
+            verdict = std::min(verdict, loss.doubt ? Verdict::kInconclusive : Verdict::kFail);
+        }
         std::map<std::pair<Cause, std::string>, std::vector<std::pair<Finding, json::value>>> seen;
         for (const auto& run : runs) {
             for (const Finding& finding : findings_in(run.at("causes")))
@@ -52,6 +51,8 @@ struct Round {
     }
 
     json::array runs;
+    json::object coverage;
+    Verdict verdict;
     std::vector<Weakness> weaknesses;
     std::vector<Finding> notes;  // and what the baseline has
     NodesNeeded nodes_needed;
@@ -90,11 +91,14 @@ std::string answer_for(const Round& round, bool has_baseline) {
                                       "blocked a drain or stayed degraded", "may be affected"};
     std::map<std::string, int> fates;
     std::vector<std::string> parts;
+    int losses = 0;
     for (const Weakness& weakness : round.weaknesses) {
         const Finding& one = weakness.worst;
         const int fate = one.doubt ? 3 : one.down_seconds == 0 ? 2 : one.fewest_ready > 0 ? 1 : 0;
         if (one.cause == Cause::kControlPlane)
             parts.emplace_back("the control plane went down");
+        else if (one.cause == Cause::kNotJudged)
+            ++losses;
         else if (const auto it = fates.emplace(one.workload, fate).first; fate < it->second)
             it->second = fate;
     }
@@ -103,10 +107,13 @@ std::string answer_for(const Round& round, bool has_baseline) {
                 std::ranges::count(fates, fate, [](const auto& e) { return e.second; }))
             parts.push_back(counted(count, "workload") + " " + kFates[fate]);
     const auto failed = std::ranges::count(runs, Verdict::kFail, run_verdict);
+    if (losses > 0) parts.push_back(counted(losses, "object") + " of the baseline lost all pods");
     if (parts.empty())
         parts.emplace_back(failed > 0     ? "an expectation does not hold"
                            : has_baseline ? "there is no new finding"
                                           : "there is no finding");
+    if (const auto gaps = std::ssize(round.coverage.at("notJudged").as_array()) - losses; gaps > 0)
+        parts.push_back(counted(gaps, "object") + (gaps == 1 ? " was" : " were") + " not judged");
     return fmt::format("{} of {} trials failed: {}{}.", failed, runs.size(), fmt::join(parts, "; "),
                        already_down(runs[0].at("health")));
 }
@@ -121,23 +128,6 @@ json::array merged_expectations(const json::array& runs, std::size_t count) {
         out.emplace_back(run.at("expectations").at(i)).as_object()["trial"] = run.at("name");
     }
     return out;
-}
-
-// For manifests that come without a cluster.
-base::Status add_default_cluster(Scenario* setup, Input* input) {
-    setup->nodes.push_back({.origin = "the default cluster",
-                            .name = "default",
-                            .count = 6,
-                            .zones = {"a", "b", "c"},
-                            .capacity = {{"cpu", "32"}, {"memory", "256Gi"}}});
-    if (std::ranges::count(input->objects, "StorageClass", &InputObject::kind) > 0) return {};
-    const json::object is_default{{"storageclass.kubernetes.io/is-default-class", "true"}};
-    return input->add({{"apiVersion", "storage.k8s.io/v1"},
-                       {"kind", "StorageClass"},
-                       {"metadata", {{"name", "standard"}, {"annotations", is_default}}},
-                       {"provisioner", "zonal.coxswain.io"},
-                       {"volumeBindingMode", "WaitForFirstConsumer"}},
-                      "the default cluster");
 }
 
 // Nodes of different classes cannot stand in for each other.
@@ -192,19 +182,18 @@ class Check {
             return std::ranges::count_if(simulation_.mirror().objects().all<Node>(), is_up);
         };
         const auto nodes_before = nodes();
-        check["coverage"] = {{"workloads", count_workloads(first)},
-                             {"nodes", nodes_before},
-                             {"nodesTried", critical_.size()},
-                             {"zonesTried", zones_tried_}};
-        weaknesses_ = first.weaknesses;
+        (check["coverage"] = first.coverage)
+            .as_object()
+            .insert({{"nodes", nodes_before},
+                     {"nodesTried", critical_.size()},
+                     {"zonesTried", zones_tried_}});
+        if (options_.skips_cures) weaknesses_ = first.weaknesses;
         std::optional<Round> cured;
         for (int round = 0; round < kCureRounds && !options_.skips_cures; ++round) {
-            const json::array steps = take_new_cures(cured ? *cured : first, round > 0);
+            TRY(const json::array steps, take_new_cures(cured ? *cured : first, round > 0));
             if (steps.empty()) break;
             progress_(0, "applying cures");
-            TRY(const auto cures,
-                read_scenario(Field::of({{"duration", "1h"}, {"steps", steps}}, "cures")));
-            TRY_VOID(simulation_.change(cures.steps));
+            TRY_VOID(apply(steps));
             TRY(cured, run_trials("verifying cures"));
             (check["cured"] = outcome_of(*cured)).as_object()["nodesAdded"] =
                 nodes() - nodes_before;
@@ -216,18 +205,9 @@ class Check {
 
   private:
     json::object outcome_of(const Round& round) const {
-        return {{"verdict", verdict_name(worst_verdict(round.runs))},
+        return {{"verdict", verdict_name(round.verdict)},
                 {"answer", answer_for(round, !setup_.baseline.findings.empty())},
                 {"leftOut", merged_caveats(round.runs)}};
-    }
-
-    // A DaemonSet is judged only as a part of a group.
-    std::size_t count_workloads(const Round& round) const {
-        std::set<std::string> daemon_sets;
-        for (const PodGroup& group : groups_.all)
-            for (const std::string& id : group.workloads)
-                if (id.starts_with("DaemonSet ")) daemon_sets.insert(id);
-        return round.runs[0].at("health").as_array().size() + daemon_sets.size();
     }
 
     // The Services whose workloads have neither a finding nor a note, the most important first.
@@ -278,12 +258,14 @@ class Check {
     }
 
     // Adds those with the most dependents, all with a dependent that no zone's trial fails, those
-    // whose pods request the most of each resource in each class, and one control-plane node.
+    // whose pods request the most of each resource in each class, and one control-plane node. With
+    // manifests alone, it adds all with a dependent, so that a baseline has tried the same cases.
     void add_critical_nodes() {
         const Mirror& mirror = simulation_.mirror();
         auto dependents = count_dependents();
         for (const auto& [node, count] : dependents)
-            if (zones_tried_ == 0 || zone_of(*mirror.node(node)).empty()) critical_.insert(node);
+            if (zones_tried_ == 0 || zone_of(*mirror.node(node)).empty() || !dump_.has_pods)
+                critical_.insert(node);
         std::vector<std::string> nodes;
         // By class and resource, then by node.
         std::map<std::string, std::map<std::string, api::Quantity>> requested;
@@ -359,17 +341,24 @@ class Check {
         return out;
     }
 
-    base::Result<Round> run_trials(const char* activity) {
+    // With `only`, just the trials of those names.
+    base::Result<Round> run_trials(const char* activity, const json::array& only = {}) {
         TRY(groups_, simulation_.pod_groups());
-        const json::array trials = plan_trials();
+        const Coverage coverage(simulation_.mirror(), simulation_.health(), groups_, dump_, setup_);
+        json::array trials;
+        for (auto& trial : plan_trials())
+            if (only.empty() || std::ranges::count(only, trial.at("name")) > 0)
+                trials.push_back(std::move(trial));
         if (trials.empty()) return base::invalid_argument("the cluster has no ready node");
         const auto run_one = [&](std::size_t i) -> base::Result<json::object> {
             TRY(Scenario scenario,
                 read_scenario(Field::of(trials[i], text_at(trials[i], "/name"))));
             scenario.is_trial = true;
+            simulation_.caveats().merge(coverage.caveats());
             TRY(auto run, simulation_.run(scenario, [](double, const std::string&) {}));
-            auto& repeatable = (run["scenario"] = trials[i]);
+            auto& repeatable = (run["scenario"] = trials[i]).as_object();
             repeatable.at("duration") = duration_text(run.at("seconds").as_double());
+            if (setup_.placement == "worst") repeatable["placement"] = setup_.placement;
             return run;
         };
         const auto on_done = [&](std::size_t done) {
@@ -377,28 +366,51 @@ class Check {
                       fmt::format("{}: {} of {} trials done", activity, done, trials.size()));
         };
         TRY(json::array runs, run_forked(trials.size(), run_one, on_done));
-        Round out(std::move(runs));
+        Round out(std::move(runs), coverage);
         for (Weakness& weakness : out.weaknesses)
-            weakness.cure = cure_for(weakness.worst, {simulation_.mirror(), dump_, groups_.all,
-                                                      out.nodes_needed, autoscaling_});
+            weakness.cure = cure_of(weakness, out.nodes_needed);
         return out;
     }
 
+    Cure cure_of(const Weakness& weakness, const NodesNeeded& needed) {
+        return cure_for(weakness.worst,
+                        {simulation_.mirror(), dump_, groups_.all, needed, autoscaling_});
+    }
+
+    base::Status apply(const json::array& steps) {
+        TRY(const auto cures,
+            read_scenario(Field::of({{"duration", "1h"}, {"steps", steps}}, "cures")));
+        return simulation_.change(cures.steps);
+    }
+
+    // The findings that those trials would have after the steps. The cluster stays as it is.
+    base::Result<std::vector<Finding>> findings_after(const json::array& steps,
+                                                      const json::array& trials) {
+        const auto probe = [&](std::size_t) -> base::Result<json::object> {
+            TRY_VOID(apply(steps));
+            TRY(const Round round, run_trials("trying fewer cures", trials));
+            std::vector<Finding> left;
+            std::ranges::transform(round.weaknesses, std::back_inserter(left), &Weakness::worst);
+            return json::object{{"causes", causes_json(left)}};
+        };
+        TRY(const json::array results, run_forked(1, probe, [](std::size_t) {}));
+        return findings_in(results[0].at("causes"));
+    }
+
     // The steps that have not been tried. Only more nodes can help a second time.
-    json::array take_new_cures(const Round& latest, bool are_follow_ups) {
-        json::array out;
-        for (const Weakness& weakness : latest.weaknesses) {
-            const Finding& finding = weakness.worst;
-            if (!tried_.emplace(finding.cause, finding.workload).second &&
-                finding.cause != Cause::kNoRoom)
-                continue;
-            if (are_follow_ups) weaknesses_.emplace_back(weakness).is_follow_up = true;
-            // A cure may have the same step twice, but two cures share theirs.
-            const auto earlier = std::ssize(out);
-            for (const auto& step : weakness.cure.steps)
-                if (std::count(out.begin(), out.begin() + earlier, step) == 0) out.push_back(step);
-        }
+    base::Result<json::array> take_new_cures(const Round& latest, bool are_follow_ups) {
+        std::vector<Weakness> fresh;
+        for (const Weakness& weakness : latest.weaknesses)
+            if (tried_.emplace(weakness.worst.cause, weakness.worst.workload).second ||
+                weakness.worst.cause == Cause::kNoRoom)
+                fresh.emplace_back(weakness).is_follow_up = are_follow_ups;
+        TRY(fresh,
+            with_fewest_cures(std::move(fresh), latest.nodes_needed,
+                              {.cure_of = std::bind_front(&Check::cure_of, this),
+                               .findings_after = std::bind_front(&Check::findings_after, this)}));
+        json::array out = steps_of(fresh);
         applied_.insert(applied_.end(), out.begin(), out.end());
+        weaknesses_.insert(weaknesses_.end(), fresh.begin(), fresh.end());
         return out;
     }
 
@@ -408,9 +420,10 @@ class Check {
                              const json::array& caveats) const {
         const std::string& id = weakness.worst.workload;
         if (!weakness.cure.is_safe) return "no safe cure";
-        if (weakness.cure.steps.empty() || options_.skips_cures) return "not simulated";
+        if ((weakness.cure.steps.empty() && !weakness.cure.is_needless) || options_.skips_cures)
+            return "not simulated";
         const auto remains = [&](const Weakness& other) {
-            return other.worst.workload == id &&
+            return other.worst.workload == id && other.worst.level <= weakness.worst.level &&
                    (weakness.worst.cause != Cause::kNoRoom || other.worst.cause == Cause::kNoRoom);
         };
         if (std::ranges::any_of(last.weaknesses, remains) || simulation_.health().is_rolling(id))
@@ -461,23 +474,45 @@ class Check {
     json::array applied_;
 };
 
+// Gives manifests that come without a cluster what they lack, and chooses their placement.
+base::Result<Dump> prepare_cluster(Input input, Scenario* setup, json::array* premises) {
+    const bool has_cluster = std::ranges::any_of(input.objects, [](const InputObject& one) {
+        return one.kind() == "Node" || (one.kind() == "Pod" && !one.uid().empty());
+    });
+    const bool needs_nodes = !has_cluster && setup->nodes.empty();
+    if (!has_cluster) TRY_VOID(add_missing_classes(&input));
+    if (needs_nodes) {
+        // On given nodes, this would hide a lack of room.
+        scale_to_minimum(&input);
+        TRY(setup->nodes, make_default_cluster(&input));
+        std::size_t nodes = 0;
+        for (const NodePool& pool : setup->nodes)
+            nodes += *pool.count;
+        premises->emplace_back(fmt::format(
+            "The input has no nodes, so it runs on the default cluster: {} nodes of 32 CPUs and "
+            "256Gi in {} zones, with zonal volumes.",
+            nodes, setup->nodes[0].zones.size()));
+    }
+    TRY(Dump dump, prepare_dump(std::move(input), *setup));
+    dump.lacks_nodes = dump.lacks_nodes || needs_nodes;
+    // Without their pods, dumped workloads have no placement either.
+    for (const auto& [id, object] : dump.by_id)
+        if (!has_cluster) dump.manifests.insert(id);
+    if (!dump.has_manifest_workloads()) return dump;
+    if (setup->placement.empty()) setup->placement = "worst";
+    premises->emplace_back(setup->placement == "worst"
+                               ? "Manifests get the worst placement that their rules allow."
+                               : "Manifests get the placement that the scheduler prefers.");
+    return dump;
+}
+
 }  // namespace
 
 base::Result<json::object> run_check(Scenario setup, Input input, const CheckOptions& options,
                                      const Progress& progress) {
-    const bool needs_cluster =
-        setup.nodes.empty() && std::ranges::none_of(input.objects, [](const InputObject& one) {
-            return one.kind() == "Node" || (one.kind() == "Pod" && !one.uid().empty());
-        });
-    if (needs_cluster) TRY_VOID(add_default_cluster(&setup, &input));
-    TRY(Dump dump, prepare_dump(std::move(input), setup));
-    dump.lacks_nodes = dump.lacks_nodes || needs_cluster;
-    const auto autoscaling = Autoscaling::of(dump);
     json::array premises;
-    if (needs_cluster)
-        premises.emplace_back(
-            "The input has no nodes, so it runs on the default cluster: 6 nodes of 32 CPUs and "
-            "256Gi in 3 zones, with zonal volumes.");
+    TRY(Dump dump, prepare_cluster(std::move(input), &setup, &premises));
+    const auto autoscaling = Autoscaling::of(dump);
     if (std::ranges::none_of(setup.nodes, &NodePool::adopts)) {
         setup.pools_of_unknown_size = autoscaling.unknown;
         for (const NodePool& pool : autoscaling.pools) {

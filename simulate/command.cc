@@ -132,7 +132,8 @@ base::Result<Verdict> run_and_report(const Command& command) {
     if (::isatty(STDERR_FILENO) == 1) fmt::print(stderr, "\r\x1b[K");
     TRY_VOID(report);
     json::array& runs = report->at("runs").as_array();
-    const Verdict verdict = worst_verdict(runs);
+    const Verdict verdict =
+        is_check ? verdict_named(text_at(report->at("check"), "/verdict")) : worst_verdict(runs);
     runs.insert(runs.begin(), baseline.begin(), baseline.end());
     const std::string text = command.output == "json" ? json_report(*report)
                              : command.output == "markdown"

@@ -126,13 +126,13 @@ Cure make_schedulable(const std::string& workload, const Mirror& mirror) {
 // The cures of one workload. Only a Deployment or a StatefulSet can be changed.
 class WorkloadCures {
   public:
-    WorkloadCures(const std::string& id, const CureContext& context)
-        : id_(id), dump_(context.dump), objects_(context.mirror.objects()) {
-        const auto [kind, key] = ObjectId::parse(id);
+    WorkloadCures(const Finding& finding, const CureContext& context)
+        : id_(finding.workload), dump_(context.dump), objects_(context.mirror.objects()) {
+        const auto [kind, key] = ObjectId::parse(id_);
         if (kind == "Deployment") read(objects_.get<api::apps::Deployment>(key));
         if (kind == "StatefulSet") read(objects_.get<api::apps::StatefulSet>(key));
         int pods = 0;
-        for (const auto& [name, pod] : context.mirror.pods_of(id)) {
+        for (const auto& [name, pod] : context.mirror.pods_of(id_)) {
             if (!controllers::is_active(*pod)) continue;
             ++pods;
             pod_ = pod;
@@ -143,10 +143,13 @@ class WorkloadCures {
         }
         if (owner_ == nullptr) replicas_ = pods;
         for (const PodGroup& group : context.groups) {
-            if (!group.workloads.contains(id)) continue;
+            if (!group.workloads.contains(id_)) continue;
             has_clients_ = has_clients_ || group.effect != Effect::kOther;
             domains_ = group.domains;
-            if (group.workloads.size() == 1 && group.basis != PodGroup::Basis::kDrainPace)
+            // An assumed quorum says nothing about a finding that does not rest on it.
+            if (group.workloads.size() == 1 && group.basis != PodGroup::Basis::kDrainPace &&
+                (group.doubt != Doubt::kQuorum ||
+                 (group.name == finding.group && finding.fewest_ready > 0)))
                 floor_ = std::max(floor_, group.floor);
         }
         auto zones = nodes_by(zone_of, objects_);
@@ -191,6 +194,9 @@ class WorkloadCures {
             return unsafe(
                 "Its strategy is Recreate: its pods may not overlap, and a rollout stops them "
                 "all.");
+        if (replicas_ >= wanted && is_spread() && !pdbs_.empty())
+            return {fmt::format("It has a topologySpreadConstraint. Let it run in more {}s.",
+                                has_zones_ ? "zone" : "node")};
         if (replicas_ >= wanted)
             return has_volumes_ || stateful_program(*pod_).empty()
                        ? spread()
@@ -214,11 +220,17 @@ class WorkloadCures {
     Cure move_members() const {
         const bool can_move = !has_volumes_ && replicas_ > 2;
         if (replicas_ == 1 || can_move) return add_redundancy();
-        return unsafe(
-            fmt::format("Spread its members evenly over three or more {}s, with the application's "
-                        "own procedure. "
-                        "If it needs fewer, state its minAvailable.",
-                        has_zones_ ? "zone" : "node"));
+        const char* domain = has_zones_ ? "zone" : "node";
+        const std::string change =
+            floor_ >= replicas_ ? fmt::format("Run three or more members in different {}s", domain)
+            : is_spread()       ? fmt::format("Move its members to more {}s", domain)
+                                : fmt::format(
+                                "Require an even spread over three or more {}s, and "
+                                      "move existing members",
+                                domain);
+        return unsafe(change +
+                      ", with the application's own procedure. If it needs fewer, state its "
+                      "minAvailable.");
     }
 
     Cure scale_to(int replicas) const {
@@ -329,6 +341,16 @@ class WorkloadCures {
                     claim->spec().accessmodes(), [](const auto& m) { return m.ends_with("Many"); });
     }
 
+    // Whether its pods have a rule that is as strict as that of spread().
+    bool is_spread() const {
+        return std::ranges::any_of(pod_->spec().topologyspreadconstraints(), [&](const auto& rule) {
+            const auto selector = api::LabelSelector::from(rule.labelselector());
+            return rule.topologykey() == (has_zones_ ? kZoneLabel : kHostLabel) &&
+                   rule.whenunsatisfiable() == "DoNotSchedule" && rule.maxskew() == 1 && selector &&
+                   !selector->empty() && selector->matches(pod_->metadata().labels());
+        });
+    }
+
     static json::array only_if(bool applies, const json::value& step) {
         return json::array(applies ? 1 : 0, step);
     }
@@ -372,9 +394,17 @@ json::array Cure::commands() const {
     return out;
 }
 
+Cure needless_cure() {
+    return {.text = "The other cures suffice.", .is_needless = true};
+}
+
 Cure cure_for(const Finding& finding, const CureContext& context) {
-    const WorkloadCures cures(finding.workload, context);
+    const WorkloadCures cures(finding, context);
     switch (finding.cause) {
+        case Cause::kNotJudged:
+            return {
+                "Correct its selector, replicas or placement rules, or ignore it with an "
+                "objective."};
         case Cause::kControlPlane:
             return add_control_plane_nodes(context.mirror);
         case Cause::kNoRoom:

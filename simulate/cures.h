@@ -11,10 +11,13 @@ struct Cure {
     json::array commands() const;
 
     std::string text;
-    json::array steps;    // empty if the change cannot be simulated, or is not safe
-    bool is_safe = true;  // otherwise, a patch would lose data, cause an outage or be reverted
-    std::string manager;  // the custom resource, Helm release or platform behind the workload
+    json::array steps;         // empty if the change cannot be simulated, or is not safe
+    bool is_safe = true;       // otherwise, a patch would lose data, cause an outage or be reverted
+    std::string manager;       // the custom resource, Helm release or platform behind the workload
+    bool is_needless = false;  // the other cures remove its cause too
 };
+
+Cure needless_cure();
 
 using NodesNeeded = std::map<std::pair<std::string, std::string>, std::size_t>;  // by pool and zone
 

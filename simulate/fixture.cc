@@ -88,6 +88,7 @@ class Fixture {
             }
             objects_.push_back({{"origin", printable(object.origin)},
                                 {"object", object.value},
+                                {"custom", object.is_custom()},
                                 {"optional", is_dumped}});
         }
         for (const auto& row : input.caveats.report([](auto&&...) { return false; }))

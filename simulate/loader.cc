@@ -3,9 +3,13 @@
 #include <algorithm>
 
 #include "api/proto/core_v1_config.pb.h"
+#include "api/status.h"
 #include "apiserver/operations/apply.h"
+#include "apiserver/operations/patch.h"
 #include "kinds/kind.h"
+#include "kinds/kind_rules.h"
 #include "schema/conversion/conversion.h"
+#include "simulate/model/custom_workloads.h"
 
 namespace simulate {
 namespace {
@@ -41,24 +45,53 @@ base::Task<void> allow_creation() {
     co_return base::Status();
 }
 
+base::Result<std::unique_ptr<api::Message>> decode_manifest(const api::ResourceInfo& resource,
+                                                            const json::value& value) {
+    std::unique_ptr<api::Message> out(resource.prototype().New());
+    api::JsonProblems problems;
+    TRY_VOID(api::from_value(value, out.get(), nullptr, &problems));
+    TRY_VOID(kinds::rules_of(resource).read(resource, out.get(), &problems,
+                                            api::structural::Nulls::kDrop));
+    TRY_VOID(reject_unknown_fields(problems));
+    return out;
+}
+
+// Server-side apply needs a name, and unique keys in lists such as `env`. A manifest that lacks
+// them is created, or merged into the existing object.
+base::Task<void> write_manifest(World* world, apiserver::ApplyRequest request) {
+    const auto context = World::admin_context();
+    auto& registry = world->server().registry();
+    if (!request.name.empty()) {
+        const auto applied =
+            co_await apiserver::apply_object(registry, request, allow_creation, context);
+        if (applied) co_return base::Status();
+        if (!applied.error().message.starts_with("failed to create typed patch object"))
+            co_return applied.error();
+    }
+    const json::value& manifest = request.configuration.value;
+    CO_TRY(auto object, decode_manifest(*request.resource, manifest));
+    const auto created = co_await registry.create(*request.resource, request.namespace_name,
+                                                  std::move(object), context);
+    if (created) co_return base::Status();
+    if (!api::is_already_exists(created.error())) co_return created.error();
+    const auto merge = apiserver::patch_with(*request.resource, api::PatchType::kMerge,
+                                             api::json_text(manifest), reject_unknown_fields);
+    CO_TRY_VOID(co_await registry.update(*request.resource, request.namespace_name, request.name,
+                                         "", merge, context));
+    co_return base::Status();
+}
+
 base::Task<void> load_object(World* world, InputObject object) {
     const std::string version = text_at(object.value, "/apiVersion");
     const auto* resource = find_stored_kind(world, version, object.kind());
-    const std::string group = version.substr(0, version.find('/'));
-    const bool is_built_in =
-        group.find('.') == std::string::npos ||
-        std::ranges::count(api::all_resources(), group, &api::ResourceInfo::group) > 0;
-    // A dump has the pods of such a workload, but a manifest has none.
-    if (!is_built_in && object.uid().empty() &&
-        !text_at(object.value, "/spec/template/spec/containers/0/image").empty())
-        world->caveats().doubt(Doubt::kCustomWorkloads,
-                               object.kind() + " " + text_at(object.value, "/metadata/name"));
+    if (CustomWorkload::of(object))
+        world->caveats().doubt(Doubt::kCustomWorkloads, object.kind() + " " + object.key(),
+                               object.id());
     if (resource == nullptr) {
         // A built-in group in a manifest means a typo, and any other a missing CRD.
-        if (is_built_in && object.uid().empty())
+        if (!object.is_custom() && object.uid().empty())
             co_return base::invalid_argument("no such kind in " + version);
-        world->caveats().note("Kinds without a CRD are not loaded, and their operators do not run",
-                              object.kind() + " " + version);
+        world->caveats().note(kCrdMissing, object.kind() + " " + version);
         co_return base::Status();
     }
     // The API server would call them.
@@ -70,11 +103,9 @@ base::Task<void> load_object(World* world, InputObject object) {
         world->webhooks().set(*configuration);
         co_return base::Status();
     }
-    apiserver::ApplyRequest request{.resource = resource,
-                                    .name = text_at(object.value, "/metadata/name")};
+    apiserver::ApplyRequest request{.resource = resource, .name = object.name()};
     if (resource->namespaced) {
-        request.namespace_name = text_at(object.value, "/metadata/namespace");
-        if (request.namespace_name.empty()) request.namespace_name = "default";
+        request.namespace_name = object.home();
         object.metadata().emplace("namespace", request.namespace_name);
         CO_TRY_VOID(co_await ensure_namespace(world, request.namespace_name));
     }
@@ -83,10 +114,8 @@ base::Task<void> load_object(World* world, InputObject object) {
             resource == &api::resource_of<Pod>() && spec != nullptr && spec->is_object() &&
             !spec->get_object().contains("serviceAccount"))
             spec->get_object().emplace("serviceAccountName", "default");
-        const auto context = World::admin_context();
-        request.configuration = {std::move(object.value), context.manager, true};
-        CO_TRY_VOID(co_await apiserver::apply_object(world->server().registry(), std::move(request),
-                                                     allow_creation, context));
+        request.configuration = {std::move(object.value), World::admin_context().manager, true};
+        CO_TRY_VOID(co_await write_manifest(world, std::move(request)));
     } else {
         CO_TRY(const auto decoded, decode_dumped(*resource, object.value));
         restore(world, api::stored_as(*resource), *decoded);

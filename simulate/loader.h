@@ -7,7 +7,8 @@
 namespace simulate {
 
 // An object with a UID is restored as it is, with its status and owners. Any other goes through
-// server-side apply and admission. Missing namespaces are created. Errors name the object's origin.
+// admission, and is applied on the server side, or else created. Missing namespaces are created.
+// Errors name the object's origin.
 base::Task<void> load_input(World* world, Input input);
 // The same, but an invalid object that cannot keep a pod from running is skipped and listed.
 base::Task<void> load_dump(World* world, const Dump* dump);

@@ -12,7 +12,9 @@ sources = files(
   'report/health.cc', 'report/metrics.cc', 'report/recorder.cc', 'report/summary.cc', 'report/usage.cc', 'report/verdict.cc',
   'caveats.cc', 'check.cc', 'command.cc', 'cures.cc', 'drain.cc', 'forks.cc', 'loader.cc', 'node_autoscaler.cc', 'pools.cc',
   'simulation.cc', 'size.cc', 'steps.cc', 'world.cc', 'input/objectives.cc', 'model/autoscaling.cc', 'model/groups.cc',
-  'model/traits.cc', 'model/webhooks.cc', 'report/assessment.cc', 'report/finding.cc', 'report/floors.cc', 'fixture.cc')
+  'model/traits.cc', 'model/webhooks.cc', 'report/assessment.cc', 'report/finding.cc', 'report/floors.cc', 'fixture.cc',
+  'input/kustomization.cc', 'model/custom_workloads.cc', 'model/default_cluster.cc', 'model/worst_placement.cc',
+  'report/coverage.cc', 'fewest_cures.cc')
 simulate_deps = [simulate_store_dep, apiserver_dep, controllers_dep, hollow_nodes_dep, kv_backup_dep, dep_re2,
   dependency('zlib', include_type: 'system')]
 simulate_lib = static_library('simulate', joined ? run_command(join, sources, check: true).stdout().strip().split('\n') : sources,

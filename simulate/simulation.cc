@@ -8,6 +8,7 @@
 #include "base/file.h"
 #include "controllers/pod_util.h"
 #include "simulate/loader.h"
+#include "simulate/model/worst_placement.h"
 #include "simulate/report/report.h"
 #include "simulate/report/verdict.h"
 
@@ -103,6 +104,8 @@ Simulation::~Simulation() {
 
 base::Status Simulation::warm_up() {
     TRY(auto scheduling, read_scheduling(setup_.scheduler_config, &caveats()));
+    if (setup_.placement == "worst" && dump_.has_manifest_workloads())
+        place_manifests_worst(dump_, mirror(), &scheduling);
     TRY(auto stages, tools::read_stage_files(setup_.stages));
     note_stages_of_jobs(setup_, stages, &caveats());
     for (const auto& profile : scheduling.profiles)
@@ -188,7 +191,9 @@ bool Simulation::report_caveats(const std::vector<Finding>& findings, json::obje
         }
     const auto counts = [&](Doubt doubt, const std::string& name, const std::string& workload) {
         if (under_findings.contains({doubt, name})) return true;
-        return !setup_.assumed.contains(doubt) && !setup_.baseline.doubts.contains({doubt, name}) &&
+        if (setup_.assumed.contains(doubt)) return false;
+        if (is_about_coverage(doubt)) return workload.empty() || diagnosis_->is_judged(workload);
+        return !setup_.baseline.doubts.contains({doubt, name}) &&
                (workload.empty() ||
                 (health_.disturbed().contains(workload) && diagnosis_->is_judged(workload)));
     };
@@ -240,7 +245,10 @@ base::Result<json::object> Simulation::run(const Scenario& scenario, const Progr
     Evidence evidence{.findings = diagnosis_->report(&run),
                       .subjects = recorder_.subjects(),
                       .is_trial = scenario.is_trial};
-    if (!expects("affectedWorkloads")) evidence.findings.clear();
+    if (expects("affectedWorkloads"))
+        diagnosis_->doubt_ensembles();
+    else
+        evidence.findings.clear();
     if (expects("downWorkloads") || expects("maxDownSeconds") || expects("affectedWorkloads"))
         diagnosis_->doubt_timing();
     // The metric does not count a rollout that began before the dump.

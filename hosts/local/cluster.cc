@@ -99,9 +99,12 @@ std::string Cluster::component_address(std::size_t index) {
 
 base::Error Cluster::exit_error(const std::string& what) const {
     const bool is_member = std::ranges::count(members_, what, &ClusterMember::name) > 0;
-    return base::unavailable(fmt::format("{}{} exited; the end of {}:\n{}",
-                                         is_member ? "member " : "", what, daemon(what).log(),
-                                         daemon(what).log_tail()));
+    return base::unavailable(
+        fmt::format("{}{} exited{}", is_member ? "member " : "", what, log_excerpt(what)));
+}
+
+std::string Cluster::log_excerpt(const std::string& what) const {
+    return fmt::format("; the end of {}:\n{}", daemon(what).log(), daemon(what).log_tail());
 }
 
 std::string Cluster::member_url(const ClusterMember& m, const char* which) const {
@@ -525,9 +528,9 @@ base::Status Cluster::wait_nodes(base::Millis timeout) const {
         if (daemon("hollow-nodes").pid() == 0) return exit_error("hollow-nodes");
         const auto began = std::chrono::steady_clock::now();
         if (began > progressed + timeout)
-            return base::unavailable(fmt::format("only {} of {} nodes have registered; see {}", most,
+            return base::unavailable(fmt::format("only {} of {} nodes have registered{}", most,
                                                  options_.hollow_nodes,
-                                                 daemon("hollow-nodes").log()));
+                                                 log_excerpt("hollow-nodes")));
         const int found = count_hollow_nodes(*this);
         if (found >= options_.hollow_nodes) break;
         if (found > most) most = found, progressed = began;
@@ -547,8 +550,9 @@ base::Status Cluster::wait_for_path(const ApiEndpoint& server, const std::string
         if (ready) return {};
         if (std::chrono::steady_clock::now() > until)
             return base::unavailable(
-                fmt::format("{} is not ready: {}{}", server.url, ready.error().message,
-                            daemons.empty() ? "" : "; see " + daemon(daemons.back()).log()));
+                fmt::format("{} is not ready after {}s: {}{}", server.url, timeout.count() / 1000,
+                            ready.error().message,
+                            daemons.empty() ? "" : log_excerpt(daemons.back())));
         std::this_thread::sleep_for(base::Millis(20));
     }
 }

@@ -147,8 +147,9 @@ class Cluster {
     // The loopback address of the health and metrics ports of the controllers and the scheduler
     // with this index.
     static std::string component_address(std::size_t index);
-    // With the end of its log, since a CI job discards the directory.
     base::Error exit_error(const std::string& what) const;
+    // The end of its log, to append to an error, since a CI job discards the directory.
+    std::string log_excerpt(const std::string& what) const;
     // Of all its daemons, in the order in which they stop.
     std::vector<std::string> daemon_names() const;
     // Frees the Lease if `stopped` has left it behind, after a kill or in a clone.

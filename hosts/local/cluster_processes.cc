@@ -132,7 +132,7 @@ base::Status Cluster::start_candidates(base::Millis timeout) {
         if (process.pid() == 0) return exit_error(one.name);
         if (!is_settled)
             return base::unavailable(
-                fmt::format("no process holds the Lease {}; see {}", one.lease, process.log()));
+                fmt::format("no process holds the Lease {}{}", one.lease, log_excerpt(one.name)));
     }
     return {};
 }

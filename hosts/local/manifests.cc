@@ -5,6 +5,7 @@
 #include <sys/mman.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <boost/json.hpp>
 #include <thread>
 
@@ -45,6 +46,23 @@ bool lacks_default_account(const Cluster& cluster, const Manifest& object,
     return !found && api::is_not_found(found.error());
 }
 
+// Server-side apply needs a name, and unique keys in lists such as `env`. A manifest that lacks
+// them is created, or merged into the existing object.
+base::Result<json::value> write_manifest(const Cluster& cluster, const std::string& collection,
+                                         const Manifest& object) {
+    // With the same manager, an implied Namespace would lose the labels of an earlier manifest.
+    const std::string query = object.is_optional ? "?fieldManager=coxctl-import"
+                                                 : "?fieldManager=coxctl&fieldValidation=Strict";
+    const std::string path = collection + "/" + net::percent_encode(object.name) + query;
+    if (!object.name.empty())
+        if (auto applied = request_json(cluster, "APPLY", path + "&force=true", object.json);
+            applied || !applied.error().message.starts_with("failed to create typed patch object"))
+            return applied;
+    auto created = request_json(cluster, "POST", collection + query, object.json);
+    if (created || object.name.empty() || !api::is_already_exists(created.error())) return created;
+    return request_json(cluster, "PATCH", path, object.json);
+}
+
 base::Status apply_manifest(const Cluster& cluster, const Manifest& object) {
     const auto slash = object.api_version.find('/');
     std::string path =
@@ -52,20 +70,54 @@ base::Status apply_manifest(const Cluster& cluster, const Manifest& object) {
             ? "/api/"
             : "/apis/" + net::percent_encode(object.api_version.substr(0, slash)) + "/";
     path += net::percent_encode(object.api_version.substr(slash + 1));
-    TRY(const json::value discovery, request_json(cluster, "GET", path));
-    for (const json::value& resource : array_at(discovery, "/resources")) {
+    const auto discovery = request_json(cluster, "GET", path);
+    if (!discovery && !api::is_not_found(discovery.error())) return discovery.error();
+    for (const json::value& resource : array_at(discovery.value_or(nullptr), "/resources")) {
         const std::string plural = string_at(resource, "/name");
         if (string_at(resource, "/kind") != object.kind || plural.find('/') != plural.npos)
             continue;
         if (value_at(resource, "/namespaced") == true) path += namespace_path(object);
-        // With the same manager, an implied Namespace would lose the labels of an earlier manifest.
-        path += fmt::format("/{}/{}?force=true&fieldManager={}", plural,
-                            net::percent_encode(object.name),
-                            object.is_optional ? "coxctl-import" : "coxctl&fieldValidation=Strict");
-        TRY_VOID(request_json(cluster, "APPLY", path, object.json));
+        TRY_VOID(write_manifest(cluster, path + "/" + plural, object));
         return {};
     }
+    if (object.is_custom)
+        return base::not_found(
+            fmt::format("the CRD for the kind {:?} in {:?} is missing; add it with --manifests",
+                        object.kind, object.api_version));
     return base::not_found(fmt::format("{:?} has no such kind", object.api_version));
+}
+
+base::Status apply_in_any_order(const Cluster& cluster, std::vector<Manifest> manifests) {
+    // For a new CRD to be served.
+    constexpr std::chrono::seconds kPatience{5};
+    // Every Namespace gets a default ServiceAccount, but only once the controllers have started.
+    constexpr std::chrono::seconds kPatienceWithControllers{60};
+    auto progressed = std::chrono::steady_clock::now();
+    for (bool awaits_controllers = false;;) {
+        // The account may appear between a rejection and the check, which needs one more round.
+        const bool awaited_controllers = std::exchange(awaits_controllers, false);
+        base::Status outcome;
+        std::string skipped;
+        const auto applied = std::erase_if(manifests, [&](const Manifest& object) {
+            const base::Status done = apply_manifest(cluster, object);
+            if (!done && object.is_optional) {
+                skipped += fmt::format("skipped {}: {:?}\n", object.origin, done.error().message);
+            } else if (!done && outcome) {
+                outcome = done.error().with_context(object.origin);
+                awaits_controllers = lacks_default_account(cluster, object, done.error());
+            }
+            return done.has_value();
+        });
+        if (manifests.empty()) return {};
+        const auto now = std::chrono::steady_clock::now();
+        if (applied > 0) progressed = now;
+        if (now - progressed >
+            (awaits_controllers || awaited_controllers ? kPatienceWithControllers : kPatience)) {
+            fmt::print(stderr, "{}", skipped);
+            return outcome;
+        }
+        std::this_thread::sleep_for(base::Millis(50));
+    }
 }
 
 }  // namespace
@@ -99,41 +151,19 @@ base::Result<ClusterFixture> ClusterFixture::read(const FixtureSources& sources)
                                  .namespace_name = string_at(item, "/object/metadata/namespace"),
                                  .name = string_at(item, "/object/metadata/name"),
                                  .json = item.at("object"),
-                                 .is_optional = item.at("optional").as_bool()});
+                                 .is_optional = item.at("optional").as_bool(),
+                                 .is_custom = value_at(item, "/custom") == true});
     return out;
 }
 
 base::Status apply_manifests(const Cluster& cluster, std::vector<Manifest> manifests) {
-    // For a new CRD to be served.
-    constexpr std::chrono::seconds kPatience{5};
-    // Every Namespace gets a default ServiceAccount, but only once the controllers have started.
-    constexpr std::chrono::seconds kPatienceWithControllers{60};
-    auto progressed = std::chrono::steady_clock::now();
-    for (bool awaits_controllers = false;;) {
-        // The account may appear between a rejection and the check, which needs one more round.
-        const bool awaited_controllers = std::exchange(awaits_controllers, false);
-        base::Status outcome;
-        std::string skipped;
-        const auto applied = std::erase_if(manifests, [&](const Manifest& object) {
-            const base::Status done = apply_manifest(cluster, object);
-            if (!done && object.is_optional) {
-                skipped += fmt::format("skipped {}: {:?}\n", object.origin, done.error().message);
-            } else if (!done && outcome) {
-                outcome = done.error().with_context(object.origin);
-                awaits_controllers = lacks_default_account(cluster, object, done.error());
-            }
-            return done.has_value();
-        });
-        if (manifests.empty()) return {};
-        const auto now = std::chrono::steady_clock::now();
-        if (applied > 0) progressed = now;
-        if (now - progressed >
-            (awaits_controllers || awaited_controllers ? kPatienceWithControllers : kPatience)) {
-            fmt::print(stderr, "{}", skipped);
-            return outcome;
-        }
-        std::this_thread::sleep_for(base::Millis(50));
-    }
+    const auto last = std::ranges::stable_partition(manifests, [](const Manifest& object) {
+        return object.is_custom || !object.kind.ends_with("WebhookConfiguration");
+    });
+    std::vector<Manifest> webhooks(last.begin(), last.end());
+    manifests.erase(last.begin(), last.end());
+    TRY_VOID(apply_in_any_order(cluster, std::move(manifests)));
+    return apply_in_any_order(cluster, std::move(webhooks));
 }
 
 }  // namespace tools

@@ -13,9 +13,10 @@ struct Manifest {
     std::string api_version;
     std::string kind;
     std::string namespace_name;
-    std::string name;
+    std::string name;  // "" if it has only a generateName
     boost::json::value json;
     bool is_optional = false;  // dumped or implied: if it is rejected, it is skipped
+    bool is_custom = false;    // its kind needs a CRD
 };
 
 // What `coxswain simulate` takes.
@@ -33,8 +34,9 @@ struct ClusterFixture {
     std::map<std::string, std::string> nodes;  // as ClusterOptions::shaped_nodes
 };
 
-// With server-side apply. An object may precede its Namespace or its CRD, because those that fail
-// are retried while others succeed. An error names the file and the object.
+// With server-side apply, or else as kubectl create would. An object may precede its Namespace or
+// its CRD, because those that fail are retried while others succeed. Admission webhooks come last,
+// since their servers do not run yet. An error names the file and the object.
 base::Status apply_manifests(const Cluster& cluster, std::vector<Manifest> manifests);
 
 }  // namespace tools

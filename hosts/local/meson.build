@@ -4,6 +4,7 @@ sources += files(
   'cluster_processes.cc',
   'cluster_relocation.cc',
   'local_doctor.cc',
+  'local_webhooks.cc',
   'manifests.cc',
   'owned.cc',
   'port_reservation.cc',

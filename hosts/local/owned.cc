@@ -14,6 +14,7 @@
 #include "base/program.h"
 #include "base/random.h"
 #include "hosts/local/cluster.h"
+#include "hosts/system/shell.h"
 
 namespace tools {
 namespace {
@@ -24,9 +25,15 @@ constexpr int kStopSignals[] = {SIGHUP, SIGINT, SIGTERM};
     ::setsid();
     for (const int signal : kStopSignals)
         std::signal(signal, SIG_IGN);
-    for (char byte = 0; ::read(lifeline, &byte, 1) < 0 && errno == EINTR;) {
+    bool keeps = false;
+    for (char byte = 0;;) {
+        const auto count = ::read(lifeline, &byte, 1);
+        if (count == 0 || (count < 0 && errno != EINTR)) break;
+        keeps = keeps || count > 0;
     }
-    if (const auto cluster = Cluster::open_even_if_moved(directory)) (void)cluster->stop(SIGKILL);
+    if (const auto cluster = Cluster::open_even_if_moved(directory))
+        (void)cluster->stop(keeps ? SIGTERM : SIGKILL);
+    if (keeps) ::_exit(0);
     // A member's own children end a moment after it, and may still create a file.
     std::error_code ec;
     for (int attempt = 0; attempt < 100; ++attempt) {
@@ -67,6 +74,14 @@ base::Result<std::unique_ptr<OwnedDirectory>> OwnedDirectory::make() {
 OwnedDirectory::~OwnedDirectory() {
     if (lifeline_ >= 0) ::close(lifeline_);
     if (cleaner_ > 0) ::waitpid(cleaner_, nullptr, 0);
+}
+
+void OwnedDirectory::keep() const {
+    if (::write(lifeline_, "k", 1) != 1) return;
+    fmt::print(stderr,
+               "coxctl: kept the cluster and its logs. To start it again, run\n"
+               "  coxctl cluster up --cluster {}\n",
+               shell_word(path_));
 }
 
 base::Result<int> run_owned(std::vector<std::string> command, int output) {

@@ -22,6 +22,8 @@ class OwnedDirectory {
     OwnedDirectory& operator=(const OwnedDirectory&) = delete;
 
     const std::string& path() const { return path_; }
+    // The cluster is then only stopped, and the directory stays. Says so on stderr.
+    void keep() const;
 
   private:
     OwnedDirectory() = default;

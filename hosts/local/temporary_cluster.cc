@@ -28,7 +28,6 @@ base::Result<Cluster> create_or_clone(const TemporaryClusterOptions& options,
 }  // namespace
 
 base::Result<TemporaryCluster> TemporaryCluster::start(const TemporaryClusterOptions& options) {
-    constexpr base::Millis kStartTimeout{60'000};
     TRY(auto directory, OwnedDirectory::make());
     const std::filesystem::path path = directory->path();
     // On a full disk, the members would never be ready, and could not even log why.
@@ -41,7 +40,9 @@ base::Result<TemporaryCluster> TemporaryCluster::start(const TemporaryClusterOpt
                         path.parent_path().string(), free, options.needed_mib));
     TRY(Cluster cluster, create_or_clone(options, path));
     cluster.end_with_this_process(SIGKILL);
-    TRY_VOID(cluster.start(kStartTimeout));
+    const base::Status started = cluster.start(options.timeout);
+    if (!started && options.keeps_failed) directory->keep();
+    TRY_VOID(started);
     return TemporaryCluster{std::move(directory), std::move(cluster)};
 }
 

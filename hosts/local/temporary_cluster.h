@@ -11,6 +11,8 @@ struct TemporaryClusterOptions {
     std::string original;    // the directory of a cluster to clone instead, or ""
     // With less free space, the start fails with ResourceExhausted. The default allows for load.
     std::uintmax_t needed_mib = 256;
+    base::Millis timeout{60'000};  // as for Cluster::start()
+    bool keeps_failed = false;     // the directory stays if the cluster does not become ready
 };
 
 // Destroying it kills the cluster and removes its directory.

@@ -12,6 +12,7 @@
 #include "schema/conversion/conversion.h"
 #include "simulate/input/archive.h"
 #include "simulate/input/documents.h"
+#include "simulate/input/kustomization.h"
 #include "simulate/input/sources.h"
 #include "simulate/model/objects.h"
 
@@ -137,16 +138,21 @@ bool holds_objects(const json::value& document) {
         return !text_at(document, "/items/0/kind").empty();
     if (kind.ends_with("List")) return fields->contains("items");
     return api::find_kind(text_at(document, "/apiVersion"), kind) != nullptr ||
-           (!text_at(document, "/metadata/name").empty() &&
+           ((!text_at(document, "/metadata/name").empty() ||
+             !text_at(document, "/metadata/generateName").empty()) &&
             (!kind.empty() || fields->contains("apiVersion")));
 }
 
 // `is_member`: it was found in a directory or archive, so it may be something else.
 base::Status read_text(const std::string& file, std::string text, bool is_member, Input* input) {
-    if (const fs::path name = fs::path(file).filename();
-        name == "kustomization.yaml" || name == "Chart.yaml")
+    if (fs::path(file).filename() == "Chart.yaml")
+        return base::invalid_argument(file + ": render this directory first, with helm template");
+    // Of a base and its overlays, only the user knows which is meant.
+    if (is_kustomization(file))
         return base::invalid_argument(
-            file + ": render this directory first, with kubectl kustomize or helm template");
+            file +
+            ": give the directory of this kustomization itself, or the output of kubectl "
+            "kustomize");
     static const RE2 kObject(R"re((?m)^(- )?(apiVersion|kind):|"(apiVersion|resourceVersion)":)re",
                              RE2::Latin1);
     text = to_utf8(std::move(text));
@@ -190,7 +196,7 @@ bool is_wanted(const fs::path& name, Input* input) {
     for (const std::string part : name)
         if (part.starts_with('.') && part != ".") return false;
     const std::string type = base::to_lower(name.extension().string());
-    if (type == ".yaml" || type == ".yml" || type == ".json") return true;
+    if (type == ".yaml" || type == ".yml" || type == ".json" || is_kustomization(name)) return true;
     input->caveats.note("Only .json, .yaml and .yml files are read, not",
                         type.empty() ? "files without an extension" : "*" + type);
     return false;
@@ -206,7 +212,7 @@ base::Status read_directory(const std::string& path, Input* input) {
         if (name.starts_with('.'))
             it.disable_recursion_pending();
         else if (std::error_code broken; !it->is_directory(broken) && is_wanted(name, input))
-            files.emplace(name != "kustomization.yaml" && name != "Chart.yaml", it->path());
+            files.emplace(!is_kustomization(name) && name != "Chart.yaml", it->path());
     }
     if (ec) return base::invalid_argument(path + ": " + ec.message());
     if (files.empty()) return base::invalid_argument(path + ": has no .yaml, .yml or .json file");
@@ -227,15 +233,25 @@ base::Status read_file_or_archive(const std::string& path, Input* input) {
     return read_text(path == "-" ? "standard input" : path, std::move(*text), false, input);
 }
 
+base::Status read_texts(const std::string& path, Input* input) {
+    if (const auto kustomization = find_kustomization(path)) {
+        TRY(auto parts, render_kustomization(*kustomization));
+        for (auto& [origin, text] : parts)
+            TRY_VOID(read_text(origin, std::move(text), false, input));
+        return {};
+    }
+    std::error_code ec;
+    return fs::is_directory(path, ec) ? read_directory(path, input)
+                                      : read_file_or_archive(path, input);
+}
+
 }  // namespace
 
 base::Status read_path(const std::string& path, Input* input) {
     if (is_snapshot(path)) return read_snapshot(path, input);
-    std::error_code ec;
     const std::size_t seen_before = input->seen;
     const std::size_t first = input->objects.size();
-    TRY_VOID(fs::is_directory(path, ec) ? read_directory(path, input)
-                                        : read_file_or_archive(path, input));
+    TRY_VOID(read_texts(path, input));
     // A kubectl that fails or has the wrong context leaves an empty file or List, and an empty
     // cluster meets most expectations.
     if (input->seen == seen_before) return base::invalid_argument(path + ": has no objects");
@@ -247,7 +263,7 @@ base::Status read_path(const std::string& path, Input* input) {
     for (std::size_t i = input->objects.size(); i-- > first;) {
         const InputObject& object = input->objects[i];
         const std::string name = object.kind() + " " + object.key();
-        if (!object.uid().empty() ||
+        if (!object.uid().empty() || object.name().empty() ||
             manifests.emplace(text_at(object.value, "/apiVersion"), name).second)
             continue;
         input->caveats.note("Of several manifests for one object, only the last is used", name);

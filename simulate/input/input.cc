@@ -88,7 +88,24 @@ std::string text_at(const json::value& value, std::string_view pointer) {
 }
 
 std::string InputObject::key() const {
-    return api::key_of(text_at(value, "/metadata/namespace"), text_at(value, "/metadata/name"));
+    return api::key_of(text_at(value, "/metadata/namespace"),
+                       name().empty() ? text_at(value, "/metadata/generateName") : name());
+}
+
+std::string InputObject::home() const {
+    const std::string stated = text_at(value, "/metadata/namespace");
+    return stated.empty() ? "default" : stated;
+}
+
+std::string InputObject::id() const {
+    return kind() + " " + api::key_of(home(), name());
+}
+
+bool InputObject::is_custom() const {
+    const std::string version = text_at(value, "/apiVersion");
+    const std::string group = version.substr(0, version.find('/'));
+    return group.find('.') != std::string::npos &&
+           std::ranges::count(api::all_resources(), group, &api::ResourceInfo::group) == 0;
 }
 
 void InputObject::drop_owners_except(const std::set<std::string>& uids) {
@@ -125,7 +142,9 @@ base::Status Input::add(json::value value, const std::string& origin) {
         }
         return {};
     }
-    if (kind.empty() || version.empty() || text_at(object.value, "/metadata/name").empty())
+    const bool gets_name =
+        object.uid().empty() && !text_at(object.value, "/metadata/generateName").empty();
+    if (kind.empty() || version.empty() || (object.name().empty() && !gets_name))
         return base::invalid_argument(origin +
                                       ": an object needs apiVersion, kind and metadata.name");
     ++seen;

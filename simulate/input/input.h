@@ -18,21 +18,31 @@ namespace simulate {
 using Progress = std::function<void(double done, const std::string& activity)>;
 
 inline constexpr const char* kSecretsOmitted = "Secrets are not loaded";
+inline constexpr const char* kCrdMissing =
+    "Kinds without a CRD are not loaded, and their operators do not run";
 inline constexpr const char* kInvalidOmitted =
     "Invalid objects that do not affect pods are not loaded";
 
 // The string at a JSON pointer; "" if there is none.
 std::string text_at(const json::value& value, std::string_view pointer);
 
-// It has an apiVersion, a kind and a name.
+// It has an apiVersion, a kind, and a name or a generateName.
 struct InputObject {
     json::value value;
     std::string origin;  // for errors
 
     std::string kind() const { return text_at(value, "/kind"); }
     std::string uid() const { return text_at(value, "/metadata/uid"); }
-    // "namespace/name", or "name".
+    // "" until the API server has generated one.
+    std::string name() const { return text_at(value, "/metadata/name"); }
+    // "namespace/name", or "name". A generateName stands in for a missing name.
     std::string key() const;
+    // Of a namespaced object: "default" if it states none.
+    std::string home() const;
+    // Of a namespaced object: as id_of().
+    std::string id() const;
+    // Whether its API group is one that only a CRD or an aggregated API server can serve.
+    bool is_custom() const;
     json::object& metadata() { return value.at("metadata").as_object(); }
     void drop_owners_except(const std::set<std::string>& uids);
 };

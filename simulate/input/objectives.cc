@@ -78,9 +78,9 @@ base::Status Objectives::validate(const std::vector<std::string>& ids) const {
     };
     for (const Rule& rule : rules)
         if (is_unused(rule.pattern))
-            return base::invalid_argument(fmt::format(
-                "{}: no workload or Service with pods matches {:?}; use KIND NAMESPACE/NAME",
-                rule.fields.origin(), rule.pattern));
+            return base::invalid_argument(
+                fmt::format("{}: no workload or Service matches {:?}; use KIND NAMESPACE/NAME",
+                            rule.fields.origin(), rule.pattern));
     for (const std::string& name : namespaces)
         if (is_unused(namespace_glob(name)))
             return base::invalid_argument(

@@ -245,7 +245,7 @@ base::Result<Scenario> read_scenario(const std::string& file, ScenarioUse use) {
 base::Result<Scenario> read_scenario(const Field& root, ScenarioUse use) {
     root.allow({"name", "duration", "cluster", "nodes", "steps", "expect", "seed", "start",
                 "warmUp", "podStartTime", "podStopTime", "schedulerConfig", "stages", "healPods",
-                "assume", "objectives"});
+                "assume", "objectives", "placement"});
     Scenario out;
     out.name = root["name"].text();
     out.seed = root["seed"].integer(INT64_MIN, INT64_MAX, out.seed);
@@ -259,6 +259,9 @@ base::Result<Scenario> read_scenario(const Field& root, ScenarioUse use) {
     if (root["podStartTime"]) out.pods.start_time = root["podStartTime"].duration();
     out.pods.stop_time = root["podStopTime"].duration(out.pods.stop_time);
     out.pods.heal = root["healPods"].boolean();
+    out.placement = root["placement"].text();
+    if (root["placement"] && out.placement != "worst" && out.placement != "scheduler")
+        root["placement"].fail("must be worst or scheduler");
     for (const Field& item : root["assume"].items())
         out.assumed.insert(item.take(parse_doubt(item.text())));
     for (const Field& item : root["objectives"].items())

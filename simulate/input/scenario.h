@@ -95,6 +95,8 @@ struct Scenario {
     // Of a check. It runs beyond `duration`, until its steps have finished and it is steady.
     bool is_trial = false;
     PodSettings pods;
+    // "worst" or "scheduler", for the pods of manifests. "": the former only in a check.
+    std::string placement;
     // Paths.
     std::vector<std::string> cluster;
     std::vector<std::string> stages;

@@ -8,9 +8,9 @@
 
 namespace simulate {
 
-// Adds a YAML or JSON file, a directory or an archive of them, or a snapshot. "-" is standard
-// input. In a directory or archive, files without Kubernetes objects are skipped and noted. Errors
-// name the file.
+// Adds a YAML or JSON file, a directory or an archive of them, a kustomization, or a snapshot. "-"
+// is standard input. In a directory or archive, files without Kubernetes objects are skipped and
+// noted. Errors name the file.
 base::Status read_path(const std::string& path, Input* input);
 
 struct LiveCluster {

@@ -263,17 +263,6 @@ class Completion {
     std::set<std::string> has_history_;  // UIDs of the owners of ReplicaSets and revisions
 };
 
-void label_as_required(const api::core::PodSpec& pod, api::Labels* labels) {
-    for (const auto& [key, value] : pod.nodeselector())
-        (*labels)[key] = value;
-    const auto& required =
-        pod.affinity().nodeaffinity().requiredduringschedulingignoredduringexecution();
-    if (required.nodeselectorterms().empty()) return;
-    for (const auto& rule : required.nodeselectorterms(0).matchexpressions())
-        if (rule.operator_() == "In" || rule.operator_() == "Exists")
-            labels->insert({rule.key(), rule.values().empty() ? "" : rule.values(0)});
-}
-
 }  // namespace
 
 void complete(Dump* dump) {

@@ -1,5 +1,10 @@
 #include "simulate/model/dump.h"
 
+#include <fmt/format.h>
+#include <re2/re2.h>
+
+#include <algorithm>
+
 #include "api/codec/json.h"
 #include "api/names.h"
 #include "api/proto/batch_v1.pb.h"
@@ -63,6 +68,28 @@ void separate_uids(std::vector<InputObject>* objects, Caveats* caveats) {
     }
 }
 
+// Unlike the API server's random suffixes, these are the same in a baseline.
+void generate_names(std::vector<InputObject>* objects) {
+    constexpr std::size_t kLongestPrefix = 58;
+    std::map<std::string, int> counts;
+    for (InputObject& object : *objects) {
+        if (!object.name().empty()) continue;
+        const auto prefix = text_at(object.value, "/metadata/generateName");
+        const auto name = fmt::format("{}{:05}", prefix.substr(0, kLongestPrefix),
+                                      counts[object.id() + prefix.substr(0, kLongestPrefix)]++);
+        object.metadata()["name"] = name;
+    }
+}
+
+void note_manifest(const InputObject& object, Dump* dump) {
+    dump->manifests.insert(object.id());
+    const auto custom = CustomWorkload::of(object);
+    if (!custom) return;
+    dump->custom_workloads.push_back(*custom);
+    if (!custom->target.empty())
+        dump->managers[custom->target] = object.kind() + " " + object.name();
+}
+
 }  // namespace
 
 base::Result<std::shared_ptr<api::Message>> decode_dumped(const api::ResourceInfo& resource,
@@ -85,7 +112,9 @@ base::Result<Dump> Dump::decode(Input input) {
     auto all = std::exchange(input.objects, {});
     Dump out{.rest = std::move(input)};
     separate_uids(&all, &out.rest.caveats);
+    generate_names(&all);
     for (InputObject& object : all) {
+        if (object.uid().empty()) note_manifest(object, &out);
         const auto* resource = api::find_kind(text_at(object.value, "/apiVersion"), object.kind());
         if (object.uid().empty() || resource == nullptr || !is_modeled(*resource)) {
             out.rest.objects.push_back(std::move(object));
@@ -109,6 +138,12 @@ base::Result<Dump> Dump::decode(Input input) {
 void Dump::set(const api::ObjectPtr& object) {
     objects.set(object);
     by_id[id_of(*object)] = object;
+}
+
+bool Dump::has_manifest_workloads() const {
+    static const RE2 kWorkload("(Deployment|StatefulSet|ReplicaSet|ReplicationController|Pod) .*");
+    return std::ranges::any_of(manifests,
+                               [](const std::string& id) { return RE2::FullMatch(id, kWorkload); });
 }
 
 const api::core::PodTemplateSpec* Dump::template_of(const Pod& pod) const {

@@ -2,6 +2,7 @@
 // Dump: the input, decoded and completed, from which any number of runs can start. Pure.
 
 #include "simulate/input/input.h"
+#include "simulate/model/custom_workloads.h"
 #include "simulate/model/objects.h"
 
 namespace simulate {
@@ -14,6 +15,8 @@ struct Dump {
     void set(const api::ObjectPtr& object);
     // The template that a dumped pod was created from; null if the dump lacks it.
     const api::core::PodTemplateSpec* template_of(const Pod& pod) const;
+    // Whether one of the manifests is that of a workload.
+    bool has_manifest_workloads() const;
     bool may_lack_pdbs() const { return !rest.lists_pdbs && has_pods; }
 
     // What has a UID and a modeled kind, by kind and by id_of().
@@ -21,7 +24,9 @@ struct Dump {
     std::map<std::string, api::ObjectPtr> by_id;
     // All other objects, including the manifests.
     Input rest;
-    // The custom resource that owns an object. Both are IDs.
+    std::set<std::string> manifests;  // their IDs
+    std::vector<CustomWorkload> custom_workloads;
+    // The custom resource that owns or scales an object. Both are IDs.
     std::map<std::string, std::string> managers;
     bool has_pods = false;
     bool lacks_nodes = false;  // so they are invented, or are those of the default cluster

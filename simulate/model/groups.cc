@@ -4,6 +4,7 @@
 
 #include <algorithm>
 
+#include "api/codec/json.h"
 #include "controllers/pod_util.h"
 #include "simulate/model/nodes.h"
 #include "simulate/model/traits.h"
@@ -14,6 +15,9 @@ namespace {
 
 using api::core::Service;
 using Basis = PodGroup::Basis;
+
+// What charts append to the name of an ensemble for its member without data.
+constexpr const char* kArbiter = "-arbiter";
 
 // The Services that an Ingress, an OpenShift Route or a route of the Gateway API names.
 void add_backends(const json::value& value, const std::string& home, bool is_reference,
@@ -54,27 +58,31 @@ bool is_member(const Pod& pod) {
            (is_replica(pod) || workload_of(pod).starts_with("DaemonSet "));
 }
 
+bool may_vote(const std::string& workload, const std::vector<PodPtr>& pods) {
+    return !pods.empty() && !workload.starts_with("Deployment ") && is_replica(*pods[0]);
+}
+
 class GroupFinder {
   public:
     GroupFinder(const Mirror& mirror, const Dump& dump, const Webhooks& webhooks,
                 const Objectives& objectives)
-        : objects_(mirror.objects()), webhooks_(webhooks), objectives_(objectives) {
+        : dump_(dump), objects_(mirror.objects()), webhooks_(webhooks), objectives_(objectives) {
         zones_.erase("");
         for (const InputObject& object : dump.rest.objects)
-            if (object.kind() == "Ingress" || object.kind().ends_with("Route")) {
-                const std::string home = text_at(object.value, "/metadata/namespace");
-                add_backends(object.value, home.empty() ? "default" : home, false, &routed_);
-            }
+            if (object.kind() == "Ingress" || object.kind().ends_with("Route"))
+                add_backends(object.value, object.home(), false, &routed_);
         workloads_.try_emplace(kControlPlaneId);
         for (const auto& owner : objects_.all<api::apps::Deployment>())
             workloads_.try_emplace(id_of(*owner));
         for (const auto& owner : objects_.all<api::apps::StatefulSet>())
             workloads_.try_emplace(id_of(*owner));
+        for (const auto& owner : objects_.all<api::apps::DaemonSet>())
+            workloads_.try_emplace(id_of(*owner));
         for (const PodPtr& pod : objects_.all<Pod>())
             if (auto& pods = workloads_[workload_of(*pod)]; is_member(*pod)) pods.push_back(pod);
     }
 
-    // Each kind of floor yields to those that are added before it.
+    // Every floor yields to an objective, and that of a PDB also to a known quorum.
     base::Result<PodGroups> run() {
         for (const auto& service : objects_.all<Service>())
             TRY_VOID(add_service(*service));
@@ -88,7 +96,15 @@ class GroupFinder {
             add_pdb(*pdb);
         for (const auto& [id, pods] : workloads_)
             add_quorum(id, pods);
+        drop_pdbs_of_ensembles();
         drop_member_addresses();
+        for (const CustomWorkload& custom : dump_.custom_workloads) {
+            api::meta::PartialObjectMetadata object;
+            if (const auto read = api::from_value(custom.metadata, object.mutable_metadata());
+                !read)
+                return read.error().with_context(custom.id);
+            TRY(out_.objectives[custom.id], objectives_.of(ids_.emplace_back(custom.id), &object));
+        }
         TRY_VOID(objectives_.validate(ids_));
         return std::move(out_);
     }
@@ -160,13 +176,14 @@ class GroupFinder {
     base::Status add_service(const Service& service) {
         if (service.spec().selector().empty() || service.spec().type() == "ExternalName") return {};
         auto group = selected_by(service, api::LabelSelector::from_set(service.spec().selector()));
-        if (group.pods.empty()) return {};
         TRY(const Objective objective, objectives_.of(ids_.emplace_back(group.name), &service));
+        out_.objectives[group.name] = objective;
         group.effect = effect_of(service, group);
         group.is_shared = group.workloads.size() > 1;
-        if (!objective.is_ignored &&
-            (group.effect != Effect::kOther || objective.min_available || objective.max_downtime))
-            add(std::move(group), objective);
+        if (group.effect == Effect::kOther && !objective.min_available && !objective.max_downtime)
+            return {};
+        out_.services.push_back(group);
+        if (!objective.is_ignored && !group.pods.empty()) add(std::move(group), objective);
         return {};
     }
 
@@ -192,18 +209,57 @@ class GroupFinder {
         add_unless_stated(std::move(group));
     }
 
+    // The other workloads behind its Services and PDBs.
+    std::set<std::string> peers_of(const std::string& id) const {
+        std::set<std::string> out;
+        for (const PodGroup& group : out_.all)
+            if (group.is_shared && group.workloads.contains(id))
+                out.insert(group.workloads.begin(), group.workloads.end());
+        out.erase(id);
+        return out;
+    }
+
+    // Its pods, and those that seem to vote with them: an arbiter's, and those of its peers if each
+    // is too small to be an ensemble, as with one StatefulSet for each zone.
+    std::vector<PodPtr> voters_with(const std::string& id) const {
+        std::vector<PodPtr> out = workloads_.at(id);
+        const std::string program = quorum_program(*out[0]);
+        auto others = out.size() < 3 ? peers_of(id) : std::set<std::string>();
+        others.insert(id + kArbiter);
+        for (const std::string& other : others) {
+            const auto it = workloads_.find(other);
+            if (it != workloads_.end() && may_vote(other, it->second) && it->second.size() < 3 &&
+                !program.empty() && quorum_program(*it->second[0]) == program)
+                out.insert(out.end(), it->second.begin(), it->second.end());
+        }
+        return out;
+    }
+
     void add_quorum(const std::string& id, const std::vector<PodPtr>& pods) {
-        if (pods.size() < 2 || id.starts_with("Deployment ") || !is_replica(*pods[0])) return;
-        const bool is_known = needs_quorum(*pods[0]);
-        if (!is_known && (pods.size() < 3 || !id.starts_with("StatefulSet "))) return;
-        PodGroup group = group_of(id, pods);
+        if (!may_vote(id, pods) || voters_.contains(id)) return;
+        const bool is_known = !quorum_program(*pods[0]).empty();
+        if (!is_known &&
+            (!id.starts_with("StatefulSet ") || (pods.size() == 2 && runs_as_pair(*pods[0]))))
+            return;
+        PodGroup group = group_of(id, voters_with(id));
+        if (group.pods.size() < 2 || stated_[{id}].min_available) return;
         group.basis = Basis::kQuorum;
-        group.floor = static_cast<int>(pods.size()) / 2 + 1;
-        if (!is_known) group.doubt = Doubt::kQuorum;
-        // An ensemble may have one StatefulSet for each zone.
-        for (const PodGroup& other : out_.all)
-            if (other.is_shared && other.workloads.contains(id)) group.doubt = Doubt::kQuorum;
+        group.floor = static_cast<int>(group.pods.size()) / 2 + 1;
+        group.is_shared = group.workloads.size() > 1;
+        if (!is_known || group.is_shared || !peers_of(id).empty()) group.doubt = Doubt::kQuorum;
+        voters_.insert(group.workloads.begin(), group.workloads.end());
         add_unless_stated(std::move(group));
+    }
+
+    // Such a PDB only paces drains.
+    void drop_pdbs_of_ensembles() {
+        std::set<std::set<std::string>> ensembles;
+        for (const PodGroup& group : out_.all)
+            if (group.basis == Basis::kQuorum && !group.doubt) ensembles.insert(group.workloads);
+        std::erase_if(out_.all, [&](const PodGroup& group) {
+            return group.name.starts_with("PodDisruptionBudget ") && !group.is_partial &&
+                   ensembles.contains(group.workloads);
+        });
     }
 
     // If each of three or more like pods has a Service to itself, as brokers and Ceph monitors do,
@@ -227,6 +283,7 @@ class GroupFinder {
         });
     }
 
+    const Dump& dump_;
     const Objects& objects_;
     const Webhooks& webhooks_;
     const Objectives& objectives_;
@@ -236,6 +293,7 @@ class GroupFinder {
     std::map<std::string, std::vector<PodPtr>> workloads_;
     std::map<std::set<std::string>, Objective> stated_;  // by workloads
     std::vector<std::string> ids_;                       // that an objective may name
+    std::set<std::string> voters_;                       // workloads that have a quorum
     PodGroups out_;
 };
 

@@ -24,7 +24,7 @@ struct PodGroup {
     std::string name;
     std::set<std::string> workloads;
     api::LabelSelector selector;  // among the pods of those
-    std::vector<PodPtr> pods;     // active ones; not empty
+    std::vector<PodPtr> pods;     // active ones; empty only in PodGroups::services
     Effect effect = Effect::kOther;
     Basis basis = Basis::kOnePod;
     int floor = 1;
@@ -41,7 +41,9 @@ struct PodGroups {
                                         const Webhooks& webhooks, const Objectives& objectives);
 
     std::vector<PodGroup> all;
-    std::map<std::string, Objective> objectives;  // by workload
+    // Each Service that has a selector and is for clients, even if it has no floor or no pods.
+    std::vector<PodGroup> services;
+    std::map<std::string, Objective> objectives;  // by workload, Service or custom workload
 };
 
 }  // namespace simulate

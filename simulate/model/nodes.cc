@@ -20,8 +20,6 @@ constexpr const char* kManagedPools[] = {"eks.amazonaws.com/nodegroup",
                                          "kops.k8s.io/instancegroup",
                                          "worker.gardener.cloud/pool",
                                          "agentpool"};
-// In a template, this label value stands for the node's name.
-constexpr const char* kOwnName = "$name";
 
 std::string pool_label_of(const Node& node) {
     if (const auto own = api::annotation(node, kPoolAnnotation); !own.empty())
@@ -146,6 +144,17 @@ void name_node(const std::string& name, Node* node) {
     labels[kHostLabel] = name;
     for (auto& [key, value] : labels)
         if (value == kOwnName) value = name;
+}
+
+void label_as_required(const api::core::PodSpec& pod, api::Labels* labels) {
+    for (const auto& [key, value] : pod.nodeselector())
+        (*labels)[key] = value;
+    const auto& required =
+        pod.affinity().nodeaffinity().requiredduringschedulingignoredduringexecution();
+    if (required.nodeselectorterms().empty()) return;
+    for (const auto& rule : required.nodeselectorterms(0).matchexpressions())
+        if (rule.operator_() == "In" || rule.operator_() == "Exists")
+            labels->insert({rule.key(), rule.values().empty() ? "" : rule.values(0)});
 }
 
 ControlPlane ControlPlane::of(const Mirror& mirror) {

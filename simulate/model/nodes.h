@@ -9,6 +9,8 @@ namespace simulate {
 inline constexpr const char* kPoolAnnotation = "simulate.coxswain.io/pool";
 inline constexpr const char* kEtcdRole = "node-role.kubernetes.io/etcd";
 inline constexpr const char* kControlPlaneRole = "node-role.kubernetes.io/control-plane";
+// In a template, this label value stands for the node's name.
+inline constexpr const char* kOwnName = "$name";
 
 // By its provider's label, its role or its instance type. The name is a DNS label.
 std::string pool_of(const Node& node);
@@ -26,6 +28,8 @@ Node node_like(const Node& model, const std::vector<NodePtr>& peers, const Objec
 // Sets all its zone labels, to those of an existing node if the zone has one.
 void move_to_zone(const std::string& zone, const Objects& objects, Node* node);
 void name_node(const std::string& name, Node* node);
+// Adds the labels of the pod's nodeSelector, and of the first term of its required node affinity.
+void label_as_required(const api::core::PodSpec& pod, api::Labels* labels);
 
 // The nodes that the control plane runs on. Both lists are empty if a provider hosts it.
 struct ControlPlane {

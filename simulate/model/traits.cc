@@ -8,7 +8,9 @@ namespace {
 // "redis" for "example.com/library/redis:7", if one of its words is in `programs`.
 std::string image_among(const RE2& programs, const Pod& pod) {
     static const RE2 kImage("(?:.*/)?([^:@/]+)[^/]*");
-    static const RE2 kHelper("exporter|operator|proxy|backup|adapter|express|template|dataplane");
+    static const RE2 kHelper(
+        "exporter|operator|proxy|backup|adapter|express|template|dataplane|injector|webhook|"
+        R"(console|browser|\b(k8s|csi|ui|cli|client)\b)");
     for (const auto& container : pod.spec().containers())
         if (std::string name; RE2::FullMatch(container.image(), kImage, &name) &&
                               RE2::PartialMatch(name, programs) &&
@@ -27,10 +29,16 @@ bool has_flag(const Pod& pod, const RE2& flag) {
 
 }  // namespace
 
-bool needs_quorum(const Pod& pod) {
+std::string quorum_program(const Pod& pod) {
     static const RE2 kPrograms(
         R"(\b(zookeeper|etcd|consul|cockroach(db)?|mongo(db)?|galera|xtradb|clickhouse-keeper|)"
         R"(redis-sentinel|redpanda)\b)");
+    return image_among(kPrograms, pod);
+}
+
+bool runs_as_pair(const Pod& pod) {
+    static const RE2 kPrograms(
+        R"(\b(prometheus|alertmanager|postgres(ql)?|mysql|mariadb|redis|valkey|memcached)\b)");
     return !image_among(kPrograms, pod).empty();
 }
 
@@ -46,6 +54,9 @@ std::string stateful_program(const Pod& pod) {
 std::string local_data(const Pod& pod) {
     static const RE2 kData(R"(data\b|\b(db|database|storage|store|state|uploads)\b|/var/lib/)");
     static const RE2 kSystem(R"(^/(var/)?(run|log|dev|sys|proc|etc)\b|^/var/lib/(istio|kubelet))");
+    // Its chart mounts /data even if it stores nothing.
+    static const RE2 kStateless("^(mirrored-library-)?traefik$");
+    if (!image_among(kStateless, pod).empty()) return "";
     for (const auto& volume : pod.spec().volumes())
         for (const auto& container : pod.spec().containers())
             for (const auto& mount : container.volumemounts()) {
@@ -65,10 +76,11 @@ std::string local_data(const Pod& pod) {
 bool is_unelected_controller(const Pod& pod) {
     static const RE2 kName(R"(\b(operator|controller(-manager)?)$)");
     static const RE2 kElection("--?((enable-)?leader-elect(ion)?(=true)?|election-id=.+)");
+    static const RE2 kImage("^flux$");
     const std::string id = workload_of(pod);
     // Each replica of an ingress controller is a proxy.
-    return RE2::PartialMatch(id, kName) && id.find("ingress") == id.npos &&
-           !has_flag(pod, kElection);
+    return (RE2::PartialMatch(id, kName) || !image_among(kImage, pod).empty()) &&
+           id.find("ingress") == id.npos && !has_flag(pod, kElection);
 }
 
 bool scales_deployment(const Pod& pod, const std::string& name) {

@@ -6,13 +6,16 @@
 
 namespace simulate {
 
-// Whether its image is that of a well-known application that needs a majority of its members.
-bool needs_quorum(const Pod& pod);
+// The name of its image, if that is a well-known application that needs a quorum; otherwise "".
+std::string quorum_program(const Pod& pod);
+// Whether its image is that of a well-known application of which one pod of a pair can serve.
+bool runs_as_pair(const Pod& pod);
 // The name of its image, if replicas of that do not share their state by default; otherwise "".
 std::string stateful_program(const Pod& pod);
 // "an emptyDir" or "a hostPath" if it writes data that does not move with it; otherwise "".
 std::string local_data(const Pod& pod);
-// Whether its workload is named like a controller, and none of its flags enables leader election.
+// Whether it or its image is named like a controller, and none of its flags enables leader
+// election.
 bool is_unelected_controller(const Pod& pod);
 // Whether it runs cluster-proportional-autoscaler for the Deployment of this name.
 bool scales_deployment(const Pod& pod, const std::string& name);

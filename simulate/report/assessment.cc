@@ -122,12 +122,14 @@ class View {
                 return "singleton of the platform";
             if (recovers && !has_clients) return "singleton without clients";
         }
-        if (!recovers || breach_ == nullptr || breach_->fewest == 0) return "";
+        // Replicas may wait for their failed zone, but not for room.
+        if ((!recovers && incident_.is_short) || breach_ == nullptr || breach_->fewest == 0)
+            return "";
         const int domains = breach_->group->domains;
         const int share = (breach_->serving_at_start + domains - 1) / domains;
         return breach_->group->basis == Basis::kDrainPace &&
                        breach_->serving_at_start - breach_->fewest <= share
-                   ? "briefly below its PDB, despite an even spread"
+                   ? "below its PDB, despite an even spread"
                    : "";
     }
 
@@ -143,6 +145,7 @@ class View {
                                 !incident_.is_of_platform && cause != Cause::kNoPdb &&
                                 !incident_.blocks_drain;
         if (!is_certain) rests_on({Doubt::kOperators, Doubt::kSchedulers});
+        rests_on({Doubt::kCustomWorkloads});
         if (incident_.workload.starts_with("DaemonSet ")) rests_on({Doubt::kOwners});
         if (breach_ != nullptr && breach_->group->doubt && !incident_.went_down)
             out.insert(*breach_->group->doubt);

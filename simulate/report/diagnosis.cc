@@ -1,5 +1,7 @@
 #include "simulate/report/diagnosis.h"
 
+#include <fmt/ranges.h>
+
 #include <algorithm>
 
 #include "api/node_affinity.h"
@@ -92,9 +94,29 @@ void Diagnosis::doubt_timing() {
         const auto tolerated =
             groups_.objectives[id].max_downtime.value_or(setup_.objectives.tolerated_downtime);
         if (tolerated >= kSlowStart) continue;
-        if (!has_margin && pdbs_of(*pods.begin()->second, world_.mirror().objects()).empty())
+        if (!has_margin && !is_protected_by_pdb(*pods.begin()->second))
             world_.caveats().doubt(Doubt::kTiming, id, id);
     }
+}
+
+bool Diagnosis::is_protected_by_pdb(const Pod& pod) const {
+    int floor = 1;
+    for (const auto* record : floors_.of(workload_of(pod)))
+        if (const PodGroup& group = *record->group;
+            !group.doubt && group.workloads.size() == 1 &&
+            (group.basis == PodGroup::Basis::kQuorum || group.basis == PodGroup::Basis::kObjective))
+            floor = std::max(floor, group.floor);
+    return std::ranges::any_of(pdbs_of(pod, world_.mirror().objects()), [&](const auto& pdb) {
+        return pdb->status().desiredhealthy() >= floor || pdb->status().expectedpods() == 0;
+    });
+}
+
+void Diagnosis::doubt_ensembles() {
+    for (const PodGroup& group : groups_.all)
+        if (group.basis == PodGroup::Basis::kQuorum && group.is_shared)
+            world_.caveats().doubt(Doubt::kQuorum,
+                                   fmt::format("{}", fmt::join(group.workloads, " with ")),
+                                   group.name);
 }
 
 void Diagnosis::look() {
@@ -174,6 +196,8 @@ std::set<Doubt> Diagnosis::doubts_about(const Incident& incident) {
     auto out = world_.caveats().doubts_about(incident.workload);
     if (dump_.may_lack_pdbs()) out.insert(Doubt::kPdbs);
     if (dump_.lacks_nodes) out.insert(Doubt::kNodes);
+    if (std::ranges::count(dump_.custom_workloads, incident.workload, &CustomWorkload::target) > 0)
+        out.insert(Doubt::kCustomWorkloads);
     // OpenShift's operators recreate their guard pods, which have no owner.
     if (incident.is_of_platform && incident.workload.starts_with("Pod "))
         out.insert(Doubt::kOperators);

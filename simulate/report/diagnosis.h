@@ -18,6 +18,8 @@ class Diagnosis {
     void note_blocked(const Pod& pod, bool is_protected);
     // Doubts the workloads that have survived a drain only by its pace and order.
     void doubt_timing();
+    // Doubts the quorums that several workloads are taken to form.
+    void doubt_ensembles();
     // Whether a finding of that workload could affect the verdict.
     bool is_judged(const std::string& id);
     // Adds "causes" and "nodesNeeded" to the report of a run, after Health::report(). Returns the
@@ -25,6 +27,8 @@ class Diagnosis {
     std::vector<Finding> report(json::object* run);
 
   private:
+    // Whether a PDB keeps a drain from taking the workload below one pod, or a certain floor.
+    bool is_protected_by_pdb(const Pod& pod) const;
     void on_down(const Health::Workload& workload, const Pod& last);
     // Notes the cause if one of its volumes attaches to no usable node.
     bool is_stranded(const Pod& pod);

@@ -15,6 +15,7 @@ struct CauseText {
     const char* title;
 };
 constexpr CauseText kCauses[] = {
+    {Cause::kNotJudged, "not-judged", "It served in the baseline, and now has no serving pod"},
     {Cause::kControlPlane, "control-plane", "The control plane loses its quorum"},
     {Cause::kWebhook, "webhook", "A fail-closed webhook without ready pods rejects requests"},
     {Cause::kQuorum, "quorum", "One failure takes the quorum"},
@@ -134,6 +135,13 @@ base::Result<Baseline> Baseline::read(const std::string& file) {
             if (const auto* assumption = row.as_object().if_contains("assumption"))
                 for (const auto& name : row.at("names").as_array())
                     out.doubts.emplace(doubt_named(*assumption), name.as_string());
+        json::error_code ec;
+        if (const auto* judged = report.find_pointer("/check/coverage/judged", ec))
+            for (const auto& row : judged->as_array()) {
+                auto& services = out.judged[std::string(row.at("name").as_string())];
+                for (const auto& name : row.at("services").as_array())
+                    services.emplace(name.as_string());
+            }
     } catch (const std::exception&) {
         return base::invalid_argument(file + " is not a report of coxswain simulate check -o json");
     }

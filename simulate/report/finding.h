@@ -15,6 +15,7 @@ inline constexpr const char* kControlPlaneId = "control plane";
 
 // In the order of the report.
 enum class Cause {
+    kNotJudged,
     kControlPlane,
     kWebhook,
     kQuorum,
@@ -50,8 +51,8 @@ struct Finding {
     bool counts() const { return level != Level::kNote && !is_known; }
     // Less is more serious.
     auto rank() const {
-        return std::tuple(!counts(), level, effect, down_seconds == 0, fewest_ready > 0, recovers,
-                          -down_seconds, !blocks_drain);
+        return std::tuple(!counts(), level, cause != Cause::kNotJudged, effect, down_seconds == 0,
+                          recovers, fewest_ready > 0, -down_seconds, !blocks_drain);
     }
     json::object to_json() const;
     // `cause` is a Cause's name. Throws if it is unknown, or if a field is missing or invalid.
@@ -70,7 +71,7 @@ struct Finding {
     bool recovers = true;
     bool blocks_drain = false;
     bool loses_data = false;
-    std::string detail;  // why it is a note, or the error of a rejected request
+    std::string detail;  // why it is a note or is not judged, or the error of a rejected request
 };
 
 // An element of a report's "causes", without workloads yet.
@@ -79,7 +80,12 @@ json::object cause_json(Cause cause);
 json::array causes_json(const std::vector<Finding>& findings);
 std::vector<Finding> findings_in(const json::value& causes);
 
-// The findings and assumptions of an earlier check, which no longer affect the verdict.
+// The workloads and Services that a check has judged. Each workload has the Services in front of
+// it.
+using Judged = std::map<std::string, std::set<std::string>>;
+
+// The findings and assumptions of an earlier check, which no longer affect the verdict, and its
+// coverage, which must not shrink.
 struct Baseline {
     // From the output of `check -o json`. Errors name the file. Blocking.
     static base::Result<Baseline> read(const std::string& file);
@@ -88,6 +94,7 @@ struct Baseline {
 
     std::multimap<std::string, Finding> findings;  // by workload
     std::set<std::pair<Doubt, std::string>> doubts;
+    Judged judged;  // empty if an earlier release has written it
 };
 
 }  // namespace simulate

@@ -183,7 +183,8 @@ function lead(part) {
     (part.leftOut ?? []).filter(row => row.decisive?.length)
       .map(row => [styled('unsure', 'Could change the outcome. '), `${row.why}: `, abridged(row.decisive)]),
     part.premises ?? [],
-    part.coverage ? [`Tried: each pool's upgrade, ${part.coverage.zonesTried} zones, and ${part.coverage.nodesTried} of ${part.coverage.nodes} nodes one at a time.`] : [],
+    part.coverage ? [`Judged: ${part.coverage.workloads} workloads and ${part.coverage.services} Services. Tried: each pool's upgrade, ${part.coverage.zonesTried} zones, and ${part.coverage.nodesTried} of ${part.coverage.nodes} nodes one at a time.`] : [],
+    part.coverage?.notJudged.length ? [['Not judged: ', abridged(part.coverage.notJudged.map(row => `${row.name} (${row.why})`))]] : [],
     part.cured ? [['With the cures below: ', badge(part.cured.verdict), part.cured.answer]] : [],
   ].flat();
   return [html('div', {class: 'answer'}, badge(part.verdict), part.answer),

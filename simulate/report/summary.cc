@@ -97,11 +97,18 @@ class Summary {
         const auto count = [&](const char* key) {
             return check.at("coverage").at(key).to_number<int>();
         };
-        Lines out{fmt::format("{}. Tried: each pool's upgrade, {}, and {}{} of {} one at a time.",
-                              counted(count("workloads"), "workload"),
-                              counted(count("zonesTried"), "zone"),
-                              count("nodesTried") < count("nodes") ? "a sample of " : "",
-                              count("nodesTried"), counted(count("nodes"), "node"))};
+        Lines out{fmt::format(
+            "Judged: {} and {}. Tried: each pool's upgrade, {}, and {}{} of {} one at a time.",
+            counted(count("workloads"), "workload"), counted(count("services"), "Service"),
+            counted(count("zonesTried"), "zone"),
+            count("nodesTried") < count("nodes") ? "a sample of " : "", count("nodesTried"),
+            counted(count("nodes"), "node"))};
+        Lines gaps;
+        for (const auto& row : rows_of(check.at("coverage"), "notJudged"))
+            gaps.push_back(fmt::format("{} ({})", name(row.at("name")), plain(row.at("why"))));
+        if (!gaps.empty())
+            out.push_back(
+                fmt::format("Not judged: {}", fmt::join(first_of(gaps, most_rows_), ", ")));
         Lines premises;
         for (const auto& premise : rows_of(check, "premises"))
             premises.push_back(plain(premise));
@@ -118,7 +125,8 @@ class Summary {
             reasons.push_back(fmt::format("{} ({})", why, workloads.size()));
         if (!reasons.empty()) out.push_back(fmt::format("Notes: {}.", fmt::join(reasons, "; ")));
         for (const auto& row : rows_of(check, "leftOut"))
-            if (text_at(row, "/why") == kInvalidOmitted) out.push_back(caveat(row, "names"));
+            if (const auto why = text_at(row, "/why"); why == kInvalidOmitted || why == kCrdMissing)
+                out.push_back(caveat(row, "names"));
         if (!shows_all_)
             out.emplace_back(
                 "--all prints all findings and notes, the patches, and what was left out.");
@@ -144,8 +152,11 @@ class Summary {
 
     void section(const std::string& title, const Lines& lines) {
         if (lines.empty()) return;
-        out_ += is_markdown_ ? fmt::format("\n**{}**\n\n- {}\n", title, fmt::join(lines, "\n- "))
-                             : fmt::format("\n{}:\n  {}\n", title, fmt::join(lines, "\n  "));
+        out_ += is_markdown_ ? fmt::format("\n**{}**\n\n", title) : fmt::format("\n{}:\n", title);
+        // In Markdown, an indented line is an item of a nested list.
+        for (std::string line : lines)
+            out_ += (is_markdown_ ? line.insert(line.find_first_not_of(' '), "- ") : "  " + line) +
+                    "\n";
     }
 
     // `line_of` returns "" to leave a row out.
@@ -183,7 +194,8 @@ class Summary {
             effects.emplace_back("stays degraded");
         if (one.loses_data) effects.emplace_back("loses its local data");
         if (one.blocks_drain) effects.emplace_back("blocks the drain");
-        std::string out = fmt::format("{} {}", name(row.at("name")), fmt::join(effects, " and "));
+        std::string out = name(row.at("name"));
+        if (!effects.empty()) out += fmt::format(" {}", fmt::join(effects, " and "));
         const auto& trials = rows_of(row, "trials");
         if (!trials.empty()) out += " if " + name(trials[0]);
         Lines remarks{kClients[static_cast<int>(one.effect)]};

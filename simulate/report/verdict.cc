@@ -114,6 +114,12 @@ const char* verdict_name(Verdict verdict) {
     return kVerdictNames[static_cast<int>(verdict)];
 }
 
+Verdict verdict_named(std::string_view name) {
+    const auto* found = std::ranges::find(kVerdictNames, name);
+    CHECK(found != std::end(kVerdictNames));
+    return static_cast<Verdict>(found - kVerdictNames);
+}
+
 Verdict run_verdict(const json::value& run) {
     if (run.at("passed").as_bool()) return Verdict::kPass;
     return run.at("verdict") == verdict_name(Verdict::kInconclusive) ? Verdict::kInconclusive

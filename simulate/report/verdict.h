@@ -2,6 +2,7 @@
 // The answer of a run. Pure.
 
 #include <set>
+#include <string_view>
 #include <vector>
 
 #include "simulate/report/finding.h"
@@ -12,6 +13,8 @@ namespace simulate {
 // The worst first.
 enum class Verdict { kFail, kInconclusive, kPass };
 const char* verdict_name(Verdict verdict);
+// The reverse. `name` must be one of those.
+Verdict verdict_named(std::string_view name);
 // Of a run that judge() has completed. One without expectations passes.
 Verdict run_verdict(const json::value& run);
 

@@ -33,7 +33,7 @@ def outcomes(report):
     return {(g["cause"], row["name"].split("/")[-1]): g["outcome"] for g in groups for row in g["workloads"]}
 
 
-def the_example_has_four_weaknesses_and_their_cures_work():
+def the_example_has_four_weak_workloads_and_their_cures_work():
     first = simulate("check", EXAMPLES / "shop", "-o", "json", code=1)
     equal(simulate("check", EXAMPLES / "shop", "-o", "json", code=1), first)
     report = json.loads(first)
@@ -122,6 +122,20 @@ def a_cure_names_each_change_that_it_needs():
     contains(group["cure"], 'persistentvolumeclaim "absent" not found')
 
 
+def no_cure_is_needless():
+    roles = {"node-role.kubernetes.io/control-plane": "", "node-role.kubernetes.io/etcd": ""}
+    report = check([node("a", **roles), *deployed("dns", "aa"), service("dns"), NO_PDBS], "--nodes=1")
+    equal((report["check"]["cured"]["nodesAdded"], outcomes(report)["no-room", "dns"]), (2, "verified"))
+    objects = [*NODES[1:], service("front", selector={"tier": "front"}), NO_PDBS]
+    for name in "blue", "green":
+        owner = workload(name, 1)
+        owner["spec"]["template"]["metadata"]["labels"]["tier"] = "front"
+        objects += running(owner, "c")
+    report = check(objects, "--nodes=1")["check"]
+    equal(([step["scale"]["name"] for step in report["changes"] if "scale" in step]), ["green"])
+    equal(report["cured"]["verdict"], "PASS")
+
+
 def a_node_needs_no_hostname_label():
     nodes = [node(name, 1, **{ZONE: name}) for name in "abc"]
     for one in nodes:
@@ -136,6 +150,8 @@ def names_stay_text_in_markdown():
     text = simulate("check", write("dump.json", [*NODES, *pods, service("web")]), "--markdown", code=1)
     assert text.startswith("### FAIL: "), text
     contains(text, "- `` Odd default/a`<b>@all?# x `` stays down")
+    cart = write("dump.json", [*NODES, *deployed("cart", "a"), service("cart")])
+    contains(simulate("check", cart, "--markdown", "--no-verify", "--nodes=1", code=1), "\n    - `kubectl -n default")
 
 
 def size_finds_the_cheapest_pools():
@@ -152,7 +168,7 @@ def size_finds_the_cheapest_pools():
 
 main(
     [
-        the_example_has_four_weaknesses_and_their_cures_work,
+        the_example_has_four_weak_workloads_and_their_cures_work,
         a_sound_cluster_passes_if_its_pdbs_are_known,
         a_cure_that_does_not_work_is_not_verified,
         crash_loops_and_a_lopsided_control_plane_are_found,
@@ -160,6 +176,7 @@ main(
         a_change_of_placement_repairs_no_failing_pod,
         a_small_full_pool_has_no_room_however_long_its_pods_tolerate_a_failure,
         a_cure_names_each_change_that_it_needs,
+        no_cure_is_needless,
         a_node_needs_no_hostname_label,
         names_stay_text_in_markdown,
         size_finds_the_cheapest_pools,

@@ -14,6 +14,7 @@ from simulations import (
     running,
     service,
     simulate,
+    spread,
     stored,
     tools_environment,
     workload,
@@ -231,11 +232,17 @@ def the_printed_commands_cure_a_live_cluster() -> None:
 def a_chart_runs_on_the_default_cluster() -> None:
     test = manifest("v1", "Pod", "test", spec={"containers": [{"name": "c", "image": "i"}]})
     test["metadata"]["annotations"] = {"helm.sh/hook": "test"}
-    chart = [workload("web", 3), pdb("web", maxUnavailable=1), test, manifest("v1", "ConfigMap", "Not_Valid")]
+    chart = [
+        workload("web", 3, **spread("web")),
+        pdb("web", maxUnavailable=1),
+        test,
+        manifest("v1", "ConfigMap", "Not_Valid"),
+    ]
     text = run(COXSWAIN, "simulate", "check", "-", "--nodes=1", stdin="\n---\n".join(map(json.dumps, chart)))
     for part in "PASS: ", "the default cluster: 6 nodes", "a sample of 1 of 6 nodes", "ConfigMap Not_Valid":
         contains(text, part)
-    equal(causes(check([workload("gpu", 2, nodeSelector={"a": "b"})], code=3)), {"gpu": ("unschedulable", "nodes")})
+    pinned = workload("pinned", 2, nodeSelector={"kubernetes.io/hostname": "absent"})
+    equal(causes(check([pinned], code=3)), {"pinned": ("unschedulable", "nodes")})
 
 
 def every_run_ends() -> None:

@@ -52,6 +52,12 @@ def workload(name, replicas, kind="Deployment", **pod):
     return manifest("apps/v1", kind, name, spec=spec)
 
 
+def spread(name: str, **changes: object) -> dict:
+    """The field of a pod that requires an even spread over zones."""
+    rule = {"maxSkew": 1, "topologyKey": ZONE, "whenUnsatisfiable": "DoNotSchedule"}
+    return {"topologySpreadConstraints": [rule | {"labelSelector": {"matchLabels": {"app": name}}} | changes]}
+
+
 def left_out(result):
     return {name for row in result["leftOut"] for name in row["names"]}
 

@@ -8,12 +8,14 @@
 #include <thread>
 
 #include "hosts/local/cluster.h"
+#include "hosts/local/local_webhooks.h"
 #include "hosts/local/owned.h"
 #include "hosts/local/temporary_cluster.h"
 #include "hosts/local/manifests.h"
 #include "hosts/system/shell.h"
 #include "tools/coxctl/cluster_status.h"
 #include "tools/coxctl/commands.h"
+#include "tools/coxctl/host_commands.h"
 #include "tools/coxctl/store_client.h"
 #include "hosts/system/progress.h"
 
@@ -21,7 +23,6 @@ namespace tools {
 
 namespace {
 
-constexpr base::Millis kReadyTimeout{30'000};
 constexpr const char* kClusterVariable = "COXCTL_CLUSTER_DIR";
 
 // The flags of up, clone and run.
@@ -31,6 +32,10 @@ struct StartFlags {
     std::string original;  // the directory to clone, or ""
     std::string format = "text";
     bool foreground = false;
+    base::Millis timeout{60'000};
+    // Only of run.
+    std::uint16_t webhook_port = 0;  // 0: the webhooks stay as they are
+    bool keeps_failed = false;
 };
 
 // Gives the Nodes among the objects to the options, and returns the other objects.
@@ -106,7 +111,7 @@ base::Status up(StartFlags flags) {
             cluster.members().size(), directory,
             is_new ? "" : " with its original options; the flags for a new cluster are ignored");
     if (flags.foreground) cluster.end_with_this_process(SIGKILL);
-    base::Status outcome = cluster.start(kReadyTimeout);
+    base::Status outcome = cluster.start(flags.timeout);
     if (outcome) outcome = apply_manifests(cluster, std::move(manifests));
     if (outcome) outcome = announce_and_serve(cluster, flags);
     // A fixture that fails gets no teardown.
@@ -115,14 +120,18 @@ base::Status up(StartFlags flags) {
     return outcome ? stopped : outcome;
 }
 
-// Without a command: until standard input ends. A negative number of hollow nodes is the default.
-base::Result<int> run_with_cluster(StartFlags flags, const std::vector<std::string>& command) {
-    TRY(auto manifests, read_fixture(&flags));
-    ClusterOptions& options = flags.options;
-    if (options.hollow_nodes < 0) options.hollow_nodes = options.shaped_nodes.empty() ? 1 : 0;
-    TRY(const TemporaryCluster temporary,
-        TemporaryCluster::start({.cluster = options, .original = flags.original, .needed_mib = 1}));
+// Without a command: until standard input ends.
+base::Result<int> use_cluster(const TemporaryCluster& temporary, std::uint16_t webhook_port,
+                              std::vector<Manifest> manifests,
+                              const std::vector<std::string>& command) {
     const Cluster& cluster = temporary.cluster;
+    if (webhook_port != 0) {
+        const std::string certificates = temporary.directory->path() + "/webhook";
+        TRY(const int count, redirect_webhooks(webhook_port, certificates, &manifests));
+        if (count == 0) say("coxctl: --webhook-port: no webhook in --manifests names a Service");
+        ::setenv("COXCTL_WEBHOOK_PORT", std::to_string(webhook_port).c_str(), 1);
+        ::setenv("COXCTL_WEBHOOK_CERT_DIR", certificates.c_str(), 1);
+    }
     TRY_VOID(apply_manifests(cluster, std::move(manifests)));
     ::setenv("KUBECONFIG", cluster.kubeconfig_path().c_str(), 1);
     ::setenv(kClusterVariable, temporary.directory->path().c_str(), 1);
@@ -132,6 +141,22 @@ base::Result<int> run_with_cluster(StartFlags flags, const std::vector<std::stri
     while (std::getchar() != EOF) {
     }
     return 0;
+}
+
+// A negative number of hollow nodes is the default.
+base::Result<int> run_with_cluster(StartFlags flags, const std::vector<std::string>& command) {
+    TRY(auto manifests, read_fixture(&flags));
+    ClusterOptions& options = flags.options;
+    if (options.hollow_nodes < 0) options.hollow_nodes = options.shaped_nodes.empty() ? 1 : 0;
+    TRY(const TemporaryCluster temporary,
+        TemporaryCluster::start({.cluster = options,
+                                 .original = flags.original,
+                                 .needed_mib = 1,
+                                 .timeout = flags.timeout,
+                                 .keeps_failed = flags.keeps_failed}));
+    auto code = use_cluster(temporary, flags.webhook_port, std::move(manifests), command);
+    if (flags.keeps_failed && code.value_or(1) != 0) temporary.directory->keep();
+    return code;
 }
 
 base::Status print_cluster(const std::string& directory, const std::string& format) {
@@ -218,15 +243,18 @@ std::vector<CLI::Option*> add_creation_flags(CLI::App* app, StartFlags& flags) {
                         "Add a DNS name or an IP address to the API servers' certificates.")};
 }
 
-void add_manifests_flag(CLI::App* app, StartFlags& flags) {
+// Those of up, clone and run.
+void add_common_flags(CLI::App* app, StartFlags& flags) {
     app->add_option("--manifests", flags.sources.manifests,
-                    "Apply manifests or a dump: a file, directory or archive, or - for standard "
-                    "input. Repeatable.")
+                    "Apply manifests or a dump: a file, directory, kustomization or archive, or - "
+                    "for standard input. Repeatable.")
         ->allow_extra_args(false);
+    add_timeout_option(app, &flags.timeout,
+                       "Time to wait for each part of the cluster to become ready.");
 }
 
 void add_start_flags(CLI::App* app, StartFlags& flags) {
-    add_manifests_flag(app, flags);
+    add_common_flags(app, flags);
     app->add_flag("--foreground", flags.foreground,
                   "Print \"the cluster is ready\", and keep running. The cluster stops when this "
                   "process ends.");
@@ -253,7 +281,14 @@ void add_run_command(CLI::App* cluster) {
     app->get_option("--hollow-nodes")
         ->description("Number of simulated nodes. Default: 1, unless pools or manifests add nodes.")
         ->default_str("");
-    add_manifests_flag(app, flags);
+    add_common_flags(app, flags);
+    app->add_option("--webhook-port", flags.webhook_port,
+                    "Point the admission and conversion webhooks of --manifests at this port of "
+                    "127.0.0.1. The command finds its certificate in $COXCTL_WEBHOOK_CERT_DIR.")
+        ->check(CLI::Range(1, 65535));
+    app->add_flag("--keep-on-failure", flags.keeps_failed,
+                  "If the start or the command fails, stop the cluster, but keep its directory "
+                  "with its data and logs.");
     app->add_flag("--until-eof", until_eof,
                   "Instead of running a command, print the kubeconfig's path and wait until "
                   "standard input is closed.");

@@ -46,7 +46,7 @@ run_operations() {
 }
 
 # What authors of operators install, unchanged, on clusters of ours.
-OPERATORS=(controller-runtime metrics-server kubebuilder cert-manager kueue cloud-controller knative gatekeeper)
+OPERATORS=(controller-runtime metrics-server kubebuilder kubebuilder-run cert-manager kueue cloud-controller knative gatekeeper)
 run_operators() {
     local name bad=0
     for name in "${@:-${OPERATORS[@]}}"; do

@@ -1,4 +1,4 @@
-# Six nodes in three zones, and a shop with four weaknesses: coxswain simulate check examples/simulate/shop
+# Six nodes in three zones, and a shop with four weak workloads: coxswain simulate check examples/simulate/shop
 apiVersion: v1
 kind: NodeList
 items:

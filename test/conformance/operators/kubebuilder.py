@@ -7,6 +7,7 @@ import sys
 
 from conformance.operators.cert_manager_parts import MODULE as CERT_MANAGER
 from conformance.operators.cert_manager_parts import VERSION as CERT_MANAGER_VERSION
+from conformance.operators.kubebuilder_parts import VERSION, scaffold
 from conformance.operators.programs import (
     CACHE,
     LONG_S,
@@ -21,13 +22,10 @@ from conformance.operators.programs import (
 )
 from harness import BUILD, KUBECTL, Cluster, contains, equal, eventually, free_port, main, run, scratch
 
-VERSION = "v4.16.0"
 NAMESPACE = "garden-system"
 PROJECT = CACHE / f"garden-{VERSION}"
 PINNED_VERSION = "v4.10.1"  # its go.mod names Kubernetes 1.34
 PINNED = CACHE / f"garden-{PINNED_VERSION}"
-KINDS = [("v1", "Flower"), ("v1", "Tree"), ("v2", "Tree")]
-WEBHOOKS = [("v1", "Flower", "--defaulting", "--programmatic-validation"), ("v1", "Tree", "--conversion", "--spoke=v2")]
 
 
 def make(target, **env):
@@ -36,17 +34,9 @@ def make(target, **env):
 
 def make_project():
     """The same one each time; its tools are kept."""
-    program = installed("sigs.k8s.io/kubebuilder/v4", VERSION, "kubebuilder")
     if (PROJECT / "made").exists():
         return
-    shutil.rmtree(PROJECT, ignore_errors=True)
-    PROJECT.mkdir(parents=True)
-    say = lambda *args: run(program, *args, cwd=PROJECT, timeout=LONG_S)
-    say("init", "--domain=example.com", "--repo=example.com/garden", "--project-name=garden")
-    for version, kind in KINDS:
-        say("create", "api", "--group=garden", f"--version={version}", f"--kind={kind}", "--resource", f"--controller={str(version == 'v1').lower()}", "--make=false")
-    for version, kind, *what in WEBHOOKS:
-        say("create", "webhook", "--group=garden", f"--version={version}", f"--kind={kind}", *what, "--make=false")
+    scaffold(PROJECT)
     make("manifests")
     make("generate")
     make("kustomize")
