@@ -7,6 +7,7 @@
 #include <boost/algorithm/string.hpp>
 
 #include "base/file.h"
+#include "tools/usage.h"
 
 namespace tools {
 
@@ -41,6 +42,14 @@ std::vector<std::string> names_of(const CLI::Option& o) {
         out.push_back("-" + name);
     for (const auto& name : o.get_lnames())
         out.push_back("--" + name);
+    return out;
+}
+
+// The lines that add_examples() has put below the help's last heading, without their indentation.
+std::vector<std::string> examples_of(const CLI::App& app) {
+    std::vector<std::string> out;
+    for (const std::string& line : CLI::detail::split(app.get_footer(), '\n'))
+        if (line.starts_with("  ")) out.push_back(line.substr(2));
     return out;
 }
 
@@ -117,11 +126,6 @@ void add_commands(const CLI::App& app, const std::string& name, std::string* out
     }
 }
 
-std::string whole_name(const CLI::App& app, char between) {
-    return app.get_parent() ? whole_name(*app.get_parent(), between) + between + app.get_name()
-                            : app.get_name();
-}
-
 base::Status write_manual(const CLI::App& app, int section, const std::string& version,
                           const std::string& directory) {
     const auto file = fmt::format("{}/{}.{}", directory, whole_name(app, '-'), section);
@@ -142,14 +146,13 @@ void print_flags(const CLI::App& app) {
         fmt::print("{}\t{}\n", whole_name(app, ' '), fmt::join(fields, "\t"));
     };
     print_line({app.get_description()});
+    for (const std::string& line : examples_of(app))
+        print_line({"example", line});
     for (const bool positional : {true, false})
         for (const auto* o : options_of(app, positional)) {
             if (o == app.get_help_ptr()) continue;
-            print_line(
-                {positional ? o->get_name() : fmt::format("{}", fmt::join(names_of(*o), ", ")),
-                 takes_value(*o) && !positional ? value_of(*o) : "", default_of(*o),
-                 o->get_envname(),
-                 o->get_description() + (o->get_required() ? " (required)" : ""),
+            const OptionText text = option_text(*o);
+            print_line({text.names, text.value, text.default_value, o->get_envname(), text.help,
                  o->get_group() == "Options" ? "" : o->get_group()});
         }
     for (const auto* sub : commands_of(app))
@@ -202,20 +205,24 @@ end
 complete -c PROGRAM -f -a '(__PROGRAM_complete)'
 )";
 
-int print_script(std::string name, std::string_view shell) {
+int print_script(const std::string& name, std::string_view shell) {
     std::string text(shell == "bash"   ? kBash
                      : shell == "zsh"  ? kZsh
                      : shell == "fish" ? kFish
                                        : "");
-    if (text.empty()) {
-        fmt::print(stderr, "usage: {} completion bash|zsh|fish\n", name);
-        return 2;
-    }
+    if (text.empty()) return print_usage_error(name, "completion needs bash, zsh or fish");
     fmt::print("{}", boost::replace_all_copy(text, "PROGRAM", name));
     return 0;
 }
 
 }  // namespace
+
+OptionText option_text(const CLI::Option& option) {
+    const bool is_flag = option.nonpositional();
+    return {is_flag ? fmt::to_string(fmt::join(names_of(option), ", ")) : option.get_name(),
+            is_flag && takes_value(option) ? value_of(option) : "", default_of(option),
+            option.get_description() + (option.get_required() ? " (required)" : "")};
+}
 
 std::string manual_page(const CLI::App& app, int section, const std::string& version) {
     const std::string page = whole_name(app, '-');
@@ -233,23 +240,41 @@ std::string manual_page(const CLI::App& app, int section, const std::string& ver
                                section, escaped(sub->get_description()));
     out += ".SH OPTIONS\n";
     add_options(app, &out);
+    out += ".SH EXAMPLES\n.nf\n";
+    for (const std::string& line : examples_of(app))
+        out += escaped(line) + "\n";
+    out += ".fi\n";
     if (app.get_parent())
         out += fmt::format(".SH SEE ALSO\n.BR {} ({})\n",
                            escaped(whole_name(*app.get_parent(), '-')), section);
     return out;
 }
 
-std::vector<Candidate> complete_words(const CLI::App& app, const std::vector<std::string>& words) {
+std::vector<Candidate> complete_words(const CLI::App& app, const std::vector<std::string>& words,
+                                      const ValueSource& values) {
     const CLI::App* at = &app;
     const CLI::Option* open = nullptr;  // its value comes next
+    std::map<std::string, std::string> flags;
+    std::string* last_value = nullptr;
+    const auto note_flag = [&](const CLI::Option& o, const std::string& value) {
+        if (!o.get_lnames().empty()) last_value = &(flags[o.get_lnames().front()] = value);
+    };
     std::string last = words.empty() ? "" : words.back();
     for (std::size_t i = 0; i + 1 < words.size(); ++i) {
         const std::string& word = words[i];
         if (word == "=") continue;  // bash takes --flag=value apart
-        if (std::exchange(open, nullptr)) continue;
-        if (word.starts_with('-')) {
-            const auto* option = at->get_option_no_throw(word);
-            if (option != nullptr && takes_value(*option)) open = option;
+        if (word == ":" && last_value != nullptr && i + 2 < words.size()) {  // and host:port
+            *last_value += word + words[++i];
+        } else if (open != nullptr) {
+            note_flag(*std::exchange(open, nullptr), word);
+        } else if (word.starts_with('-')) {
+            const auto equals = word.find('=');
+            const auto* option = at->get_option_no_throw(word.substr(0, equals));
+            if (option == nullptr || !takes_value(*option)) continue;
+            if (equals == word.npos)
+                open = option;
+            else
+                note_flag(*option, word.substr(equals + 1));
         } else if (const auto* sub = command_named(*at, word)) {
             at = sub;
         }
@@ -259,6 +284,11 @@ std::vector<Candidate> complete_words(const CLI::App& app, const std::vector<std
     const auto add_choices = [&](const CLI::Option& o, const std::string& before) {
         for (const auto& choice : choices_of(o))
             all.push_back({before + choice, o.get_description()});
+        if (!values) return;
+        // A shell puts a candidate on the command line without quoting it.
+        const auto is_plain = boost::is_alnum() || boost::is_any_of("-_.");
+        for (const auto& value : values({*at, o, flags}))
+            if (boost::all(value, is_plain)) all.push_back({before + value, o.get_description()});
     };
     const auto commands = commands_of(*at);
     const auto positionals = options_of(*at, true);
@@ -287,12 +317,13 @@ bool asks_for_description(int argc, char** argv) {
            first == "__flags";
 }
 
-int describe(const CLI::App& app, int section, const std::string& version, int argc, char** argv) {
+int describe(const CLI::App& app, int section, const std::string& version, int argc, char** argv,
+             const ValueSource& values) {
     const std::vector<std::string> words(argv + 2, argv + argc);
     if (std::string_view(argv[1]) == "completion")
         return print_script(app.get_name(), words.size() == 1 ? words[0] : "");
     if (std::string_view(argv[1]) == "__complete") {
-        for (const auto& c : complete_words(app, words))
+        for (const auto& c : complete_words(app, words, values))
             fmt::print("{}\t{}\n", c.word, c.help.substr(0, c.help.find('\n')));
         return 0;
     }

@@ -1,5 +1,5 @@
 # tools: command lines and role wiring, one folder per binary.
-describe_lib = static_library('describe', 'describe.cc', override_options: small, dependencies: [base_dep, dep_cli])
+describe_lib = static_library('describe', 'describe.cc', 'usage.cc', override_options: small, dependencies: [base_dep, dep_cli])
 
 sources = files(
   'coxswain/auto_tls.cc', 'coxswain/config.cc', 'coxswain/config_checks.cc', 'coxswain/flags.cc', 'coxswain/metric_settings.cc',
@@ -34,7 +34,7 @@ sources = files(
 sources += files(
   'coxctl/auth_commands.cc', 'coxctl/command_line.cc', 'coxctl/etcdctl_format.cc', 'coxctl/lease_commands.cc', 'coxctl/lock_command.cc',
   'coxctl/output.cc', 'coxctl/responses.cc', 'coxctl/store_connection.cc', 'coxctl/stored_value.cc', 'coxctl/txn_command.cc',
-  'coxctl/watch_command.cc', 'coxctl/doctor_command.cc')
+  'coxctl/watch_command.cc', 'coxctl/doctor_command.cc', 'coxctl/completion.cc')
 coxctl_exe = executable('coxctl', joined ? run_command(join, sources, check: true).stdout().strip().split('\n') : sources,
   install: true, link_with: [describe_lib, load_lib], override_options: small,
   dependencies: [program_dep, dep_cli, host_commands_dep, scheduler_dep])

@@ -184,7 +184,7 @@ struct HostChecks : Checks {
             left <= 0 ? file + " has expired"
                       : fmt::format("{} expires in {:.0f} hours", file, left / 3600),
             is_managed ? fmt::format("Run coxctl certs renew{} on {}.",
-                                     certificate.ca ? " --authority" : "", name)
+                                     certificate.ca ? " --rotate-ca" : "", name)
                        : "Replace that file.");
     }
 

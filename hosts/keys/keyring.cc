@@ -274,7 +274,7 @@ std::vector<std::string> expiring_adopted_cas(const Keyring& k, const Lifetimes&
         if (ca && is_adopted_ca(*ca) && now >= ca->not_after - lifetimes.certificate)
             out.push_back(fmt::format(
                 "kubeadm's CA {:?} expires on {:%F}, and is not rotated automatically; run coxctl "
-                "certs renew --authority before then",
+                "certs renew --rotate-ca before then",
                 ca->common_name, fmt::gmtime(Clock::to_time_t(ca->not_after))));
     }
     return out;

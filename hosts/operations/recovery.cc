@@ -121,8 +121,9 @@ base::Status run_recovery(HostChange change, const RecoveryOptions& flags) {
     if (!host) return {};
     say("ready: {}", host->api_url());
     if (host->config().value_or(Config()).store.vip.empty())
-        say("update the load balancers with coxctl haproxy-config --from haproxy.cfg: now, so that "
-            "they use no member of the old cluster, and again after the other nodes have joined");
+        say("if the cluster has load balancers, update them with coxctl haproxy-config --from "
+            "haproxy.cfg: now, so that they use no member of the old cluster, and again after the "
+            "other nodes have joined");
     if (flags.masters < 2) return {};
     TRY(const std::string line, make_join_line(*host, flags.masters - 1, kTokenLife));
     say("within one hour, run this command on each of the {} other control-plane nodes (on a node "

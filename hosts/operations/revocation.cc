@@ -368,7 +368,7 @@ base::Status revoke_old_cas(const MasterHost& host, const RollingOptions& option
     const auto plan = [&]() -> base::Result<std::string> {
         TRY(const hosts::Keyring before, host.files().open_keyring());
         if (before.masters.size() > 1 || before.users.size() > 1) return "";
-        return base::not_found("there is no old CA; run coxctl certs renew --authority first");
+        return base::not_found("there is no old CA; run coxctl certs renew --rotate-ca first");
     };
     const auto commit = [&](const KeyringChange& change) -> base::Status {
         TRY(const auto keyring, change.settle());

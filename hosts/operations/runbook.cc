@@ -113,7 +113,8 @@ std::string advice_on_voters(const RunbookFacts& facts) {
 
 // The flag with which a recovery prints a token for all other nodes that have an API server.
 std::string masters_flag(const RunbookFacts& facts) {
-    return fmt::format(" --masters {}", std::ssize(facts.voters) - count_arbiters(facts));
+    return fmt::format(" --control-plane-nodes {}",
+                       std::ssize(facts.voters) - count_arbiters(facts));
 }
 
 // For a recovery on a host that has not served the VIP.
@@ -186,7 +187,8 @@ RunbookPage lost_majority(const RunbookFacts& facts) {
     std::vector<std::string> names(facts.voters.size());
     std::ranges::transform(facts.voters, names.begin(), label);
     RunbookPage page;
-    page.name = "lost-majority";
+    page.name = "lost-quorum";
+    page.former_name = "lost-majority";
     page.title = "Quorum is permanently lost, and at least one node survives";
     page.signs = fmt::format(
         "kubectl times out or reports `the datastore has no leader`. A quorum needs {} of the "
@@ -314,7 +316,7 @@ RunbookPage lost_voter(const RunbookFacts& facts, const Voter& lost) {
     if (on.empty()) on = "another control-plane node";
     page.signs = fmt::format(
         "kubectl works through the other nodes. There, `coxctl doctor` names {}. If fewer than {} "
-        "of the {} voters run, follow lost-majority instead.",
+        "of the {} voters run, follow lost-quorum instead.",
         lost.name, voters / 2 + 1, voters);
     page.steps = {
         {on,
@@ -372,7 +374,8 @@ RunbookPage full_disk(const RunbookFacts& facts) {
 
 RunbookPage ended_certificates(const RunbookFacts& facts) {
     RunbookPage page;
-    page.name = "ended-certificates";
+    page.name = "expired-certificates";
+    page.former_name = "ended-certificates";
     page.title = "Certificates have expired";
     page.signs =
         "Clients report `certificate has expired`. Running nodes renew their certificates "
@@ -388,7 +391,8 @@ RunbookPage ended_certificates(const RunbookFacts& facts) {
 
 RunbookPage damage(const RunbookFacts& facts) {
     RunbookPage page;
-    page.name = "damage";
+    page.name = "corruption";
+    page.former_name = "damage";
     page.title = "A control-plane node reports data corruption";
     page.signs = "The node's log reports `corrupt`.";
     if (facts.voters.size() > 2) {
@@ -451,7 +455,7 @@ RunbookPage old_ca(const RunbookFacts& facts) {
     return {"old-ca",
             "A CA must no longer be trusted",
             "Certificates of unknown holders exist, or a policy limits the age of CAs.",
-            {{admin_node(facts), "coxctl certs renew --authority", "/master.pem", ""},
+            {{admin_node(facts), "coxctl certs renew --rotate-ca", "/master.pem", ""},
              {admin_node(facts), "coxctl revoke old-cas --force", "revoked the old CAs",
               "First issue new kubeconfigs, and follow the worker-credentials page."}},
             "Repeat the first step of that page, so that kubelets reject the old CA too."};
@@ -495,7 +499,8 @@ std::vector<RunbookPage> runbook(const RunbookFacts& facts) {
         out.push_back(page(facts));
     // The loss of the only voter is the loss of the quorum, and of all control-plane nodes.
     if (facts.voters.size() == 1)
-        out.at(next_recovery).aliases = {"lost-" + facts.voters.front().name, "lost-majority"};
+        out.at(next_recovery).aliases = {"lost-" + facts.voters.front().name, "lost-quorum",
+                                         "lost-majority"};
     return out;
 }
 

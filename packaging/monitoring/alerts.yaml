@@ -76,7 +76,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: Certificate not renewed.
-          description: "Search the log for keys:, then run coxctl certs renew. If a CA from kubeadm is expiring, add --authority."
+          description: "Search the log for keys:, then run coxctl certs renew. If a CA from kubeadm is expiring, add --rotate-ca."
       - alert: CoxswainNoRecentBackup
         expr: time() - coxswain_snapshot_timestamp_seconds > 25 * 3600
         labels: {severity: warning}

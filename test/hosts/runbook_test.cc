@@ -54,8 +54,8 @@ TEST(Runbook, ANodeIsReplacedFromAnotherOne) {
 
 TEST(Runbook, TheLossOfOneOfTwoVotersIsARecovery) {
     const RunbookFacts facts = cluster_of("ab");
-    EXPECT_EQ(steps_of(facts, "lost-a").front(), "b: coxctl recover --masters 2");
-    EXPECT_EQ(steps_of(facts, "lost-b").front(), "a: coxctl recover --masters 2");
+    EXPECT_EQ(steps_of(facts, "lost-a").front(), "b: coxctl recover --control-plane-nodes 2");
+    EXPECT_EQ(steps_of(facts, "lost-b").front(), "a: coxctl recover --control-plane-nodes 2");
     EXPECT_THAT(whole_runbook(facts), Not(HasSubstr("API stays available")));
     EXPECT_THAT(page_of(facts, "lost-b").after, HasSubstr("coxctl token create --arbiter"));
     for (const char* voters : {"a", "abc", "abcde"})
@@ -68,16 +68,16 @@ TEST(Runbook, TheLossOfTheOnlyVoterLeadsToAStandbyOrASnapshot) {
     EXPECT_EQ(page_of(facts, "lost-a").name, "lost-all");
     facts.standbys = {{.name = "s"}};
     EXPECT_EQ(page_of(facts, "lost-a").name, "promote-s");
-    EXPECT_EQ(page_of(facts, "lost-majority").name, "promote-s");
+    EXPECT_EQ(page_of(facts, "lost-quorum").name, "promote-s");
 }
 
 TEST(Runbook, ALostQuorumHasTheSamePageOnEveryNode) {
     RunbookFacts facts = cluster_of("abcde");
-    const std::string first = to_text(page_of(facts, "lost-majority"));
+    const std::string first = to_text(page_of(facts, "lost-quorum"));
     EXPECT_THAT(first, HasSubstr("needs 3 of the voters a, b, c, d, e."));
     EXPECT_THAT(first, HasSubstr("each of 4 other hosts"));
     facts.host = "e";
-    EXPECT_EQ(to_text(page_of(facts, "lost-majority")), first);
+    EXPECT_EQ(to_text(page_of(facts, "lost-quorum")), first);
 }
 
 TEST(Runbook, AnArbiterIsReplacedByAnArbiter) {
@@ -98,11 +98,12 @@ TEST(Runbook, AnArbiterRunsNoCommandThatNeedsTheApi) {
 }
 
 TEST(Runbook, ARecoveryTurnsAnArbiterIntoAControlPlaneNode) {
-    EXPECT_THAT(page_of(cluster_of("abC"), "lost-majority").steps.front().text,
+    EXPECT_THAT(page_of(cluster_of("abC"), "lost-quorum").steps.front().text,
                 HasSubstr("turns it into a full control-plane node"));
-    EXPECT_EQ(steps_of(cluster_of("aB"), "lost-a").front(), "B: coxctl recover --masters 1");
+    EXPECT_EQ(steps_of(cluster_of("aB"), "lost-a").front(),
+              "B: coxctl recover --control-plane-nodes 1");
     EXPECT_EQ(steps_of(cluster_of("aBC"), "lost-a").front(),
-              "B: coxctl recover --force --masters 1");
+              "B: coxctl recover --force --control-plane-nodes 1");
 }
 
 TEST(Runbook, SeparateLoadBalancersAreUpdatedBeforeAndAfterTheJoins) {
@@ -111,8 +112,8 @@ TEST(Runbook, SeparateLoadBalancersAreUpdatedBeforeAndAfterTheJoins) {
     facts.balancer = "https://api:6443";
     const std::string update = "the surviving node: coxctl haproxy-config --from haproxy.cfg";
     EXPECT_THAT(
-        steps_of(facts, "lost-majority"),
-        ElementsAre("the surviving node: coxctl recover --masters 3", update,
+        steps_of(facts, "lost-quorum"),
+        ElementsAre("the surviving node: coxctl recover --control-plane-nodes 3", update,
                     "each other old host that is running: coxctl leave --force",
                     "each of 2 other hosts: ", update, "the surviving node: coxctl doctor"));
 }
@@ -130,9 +131,10 @@ TEST(Runbook, ARestoreNamesTheBucketButNoCredential) {
         "--snapshot-s3-credentials-file CREDENTIALS --snapshot-s3-ca-file CA_FILE";
     const auto steps = steps_of(facts, "lost-all");
     EXPECT_EQ(steps.at(1), "a new host: coxctl snapshot list 's3://backups/my cluster'" + flags);
-    EXPECT_EQ(
-        steps.at(2),
-        "a new host: coxctl restore SNAPSHOT --cluster-key KEY --masters 1 --api-port 443" + flags);
+    EXPECT_EQ(steps.at(2),
+              "a new host: coxctl restore SNAPSHOT --cluster-key KEY --control-plane-nodes 1 "
+              "--api-port 443" +
+                  flags);
     facts.s3.endpoint = "https://user:hunter2@s3.example.com";
     EXPECT_THAT(whole_runbook(facts), Not(HasSubstr("hunter2")));
 }

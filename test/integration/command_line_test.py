@@ -1,13 +1,16 @@
 #!/usr/bin/env python3
 """What the programs say to bad input: the flag, key or file is named, and nothing is lost."""
 import functools
+import json
 import os
 import re
+import shlex
 import subprocess
 import tempfile
 import time
 
 from harness import COXCTL, COXSWAIN, Cluster, contains, equal, eventually, free_port, main, run
+from tools.generate_reference import read_commands
 
 
 def refused(command, *words):
@@ -118,7 +121,7 @@ def coxctl_helps_with_slips() -> None:
     equal(max(map(len, text.splitlines())) <= 100, True, text)
     services = text.split("Run by services:")[1].split("Examples:")[0]
     equal(sorted(re.findall(r"^  (\S+)", services, re.M)), ["configure-service", "vip", "wake-clients", "worker"])
-    contains(run(COXCTL, "help", "init"), "Examples:\n  coxctl init --worker")
+    contains(run(COXCTL, "help", "init"), "Examples:\n  # Create a cluster that also runs pods on this host.\n  coxctl init --worker\n")
     equal(run(COXCTL, "version"), run(COXCTL, "--version"))
     refused([COXCTL], "Set up:")
     refused([COXCTL, "stauts"], '"stauts"', "Did you mean status?")
@@ -129,6 +132,72 @@ def coxctl_helps_with_slips() -> None:
     refused([COXSWAIN, "init"], "coxctl init")
 
 
+def slips_have_one_form_and_one_exit_code() -> None:
+    for line, message in {
+        "coxctl stauts": 'coxctl: unknown command "stauts". Did you mean status?',
+        "coxctl get x --prefxi": 'coxctl get: unknown flag "--prefxi". Did you mean --prefix?',
+        "coxctl get x --pasword=secret": 'coxctl get: unknown flag "--pasword". Did you mean --password?',
+        "coxctl put a b c d": 'coxctl put: unexpected argument "c"',
+        "coxctl get x --limit": "coxctl get: --limit needs a value",
+        "coxctl get x --limit many": 'coxctl get: --limit: invalid value "many"',
+        "coxctl kubeconfig create": "coxctl kubeconfig create: --user is required",
+        "coxctl doctor --timeuot 1s": 'coxctl doctor: unknown flag "--timeuot". Did you mean --timeout?',
+        "coxctl completion csh": "coxctl: completion needs bash, zsh or fish",
+        "coxswain serve": 'coxswain: unknown command "serve". Did you mean server?',
+        "coxswain server --datadir x": 'coxswain server: unknown flag "--datadir". Did you mean --data-dir?',
+        "coxswain store --heartbeat-ms soon": 'coxswain store: --heartbeat-ms: expected a whole number, not "soon"',
+    }.items():
+        program, *words = line.split()
+        expected = f"{message}\nRun {message.partition(':')[0]} --help for its usage and examples.\n"
+        equal(run(COXCTL if program == "coxctl" else COXSWAIN, *words, check=False), (64, expected), line)
+    equal([run(*line, check=False)[0] for line in ([COXCTL], [COXCTL, "token"], [COXSWAIN])], [64] * 3)
+    equal("coxctl " + json.loads(run(COXCTL, "version", "-o", "json"))["version"], run(COXCTL, "--version").strip())
+
+
+def each_command_has_a_valid_example() -> None:
+    for program in COXCTL, COXSWAIN:
+        commands = read_commands(program)
+        for name, command in commands.items():
+            lines = [line for line in command.examples if not line.startswith("#")]
+            equal(bool(lines), True, f"{name} has an example")
+            if name.count(" ") == 0 or name.endswith("translate-flags"):
+                continue
+            flags = {one: flag for flag in command.flags for one in flag.names.split(", ")}
+            arguments = [one for one in flags if not one.startswith("-")]
+            for line in lines:
+                words = shlex.split(re.split(" -- | [<>]", line.removeprefix(name))[0])
+                if words and f"{name} {words[0]}" in commands:
+                    continue
+                given, rest = set(), iter(arguments)
+                while words:
+                    word = words.pop(0)
+                    flag = flags.get(word if word.startswith("-") else next(rest, ""))
+                    equal(flag is not None, True, f"{word} in {line}")
+                    given.add(flag)
+                    words = words[bool(flag.value) :]
+                equal({flag.names for flag in command.flags if "(required)" in flag.help and flag not in given}, set(), line)
+
+
+def help_fits_the_terminal() -> None:
+    for line in [COXSWAIN], [COXSWAIN, "server"], [COXSWAIN, "simulate", "check"], [COXCTL, "restore"], [COXCTL, "separate"]:
+        text = run(*line, "--help")
+        contains(text, "\nExamples:\n  ")
+        equal([one for one in text.splitlines() if len(one) > 100], [])
+
+
+def members_are_completed() -> None:
+    def completions(*words: str, **variables: str) -> list[str]:
+        return [line.split("\t")[0] for line in run(COXCTL, "__complete", *words, env=variables).splitlines()]
+
+    cluster = one_member()
+    equal(completions("cluster", "kill-member", "--dir", cluster.dir, ""), ["leader", "m1"])
+    equal(completions("cluster", "stop-member", "m", COXCTL_CLUSTER_DIR=cluster.dir), ["m1"])
+    equal(completions("move-leader", f"--cluster={cluster.dir}", "", COXCTL_USER="prompted"), ["m1"])
+    host, port = json.loads(cluster.coxctl("status", "-o", "json"))["members"][0]["endpoint"].split(":")
+    equal(completions("member", "change", "--endpoints", host, ":", port, "--remove", ""), ["m1"], "as bash splits it")
+    equal(completions("member", "remove", "--endpoints", f"127.0.0.1:{free_port()}", ""), [])
+
+
 def status_is_a_table_on_a_terminal() -> None:
     cluster = one_member()
     head, row = run("script", "-qec", f"{COXCTL} status --cluster {cluster.dir}", os.devnull, stdin="").splitlines()
@@ -136,6 +205,7 @@ def status_is_a_table_on_a_terminal() -> None:
     contains(cluster.coxctl("status"), "leader=true")
 
 
-main([coxctl_helps_with_slips, bad_flags_are_named, unknown_keys_of_the_configuration_are_named, a_directory_with_something_in_it_is_left_alone,
+main([coxctl_helps_with_slips, slips_have_one_form_and_one_exit_code, each_command_has_a_valid_example, help_fits_the_terminal, members_are_completed,
+      bad_flags_are_named, unknown_keys_of_the_configuration_are_named, a_directory_with_something_in_it_is_left_alone,
       status_is_a_table_on_a_terminal, another_process_with_a_members_old_pid_is_left_alone, every_address_is_a_place_to_listen_and_none_to_be_found_at,
       a_health_port_does_not_take_the_port_of_a_member_that_is_down, help_tells_every_command])

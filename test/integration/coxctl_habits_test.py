@@ -145,7 +145,7 @@ def flags_stand_anywhere() -> None:
     equal(run(COXCTL, "list", "--endpoints", at, "cache.user:9"), "cache.user:9\n")
     rejected(run(COXCTL, "del", "--endpoints", at, "10.0.0.1:80", "z", check=False), "may be an address or a key")
     equal(run(COXCTL, "del", "--endpoints", at, "--", "10.0.0.1:80", "10.0.0.9:80"), "0\n")
-    rejected(coxctl("put", "a", "b", "c", "d", check=False), "not expected: c d\n")
+    rejected(coxctl("put", "a", "b", "c", "d", check=False), 'unexpected argument "c"')
     # The second endpoint is not the end of a range.
     equal(run(COXCTL, "del", "0", "--endpoints", at, f"localhost:{free_port()}"), "1\n")
     equal(run(COXCTL, "put", "--endpoints", at, other, "a:1", "b:2"), "OK\n")

@@ -81,6 +81,7 @@ def every_command_takes_the_flag_or_says_why_not() -> None:
     local += " hash move-leader defrag alarm import bench cluster"
     also_local = "snapshot save", "kubeconfig create", "certs status", "secrets status"
     reasons = {"cluster chaos": "temporary cluster", "snapshot status": "a file", "snapshot restore": "a file"}
+    reasons["version"] = "coxctl status"
     names = re.findall(r"^##+ coxctl (.*)", (SOURCE / "docs/reference/coxctl.md").read_text(), re.M)
     for name in names:
         if name not in ("standby", "migrate") and any(other.startswith(name + " ") for other in names):
@@ -90,7 +91,7 @@ def every_command_takes_the_flag_or_says_why_not() -> None:
             continue
         # The invalid flag keeps a command from running even if it accepted the other one.
         code, text = run(COXCTL, "--cluster", cluster.dir, *name.split(), "--no-such-flag", env=NO_HOST, check=False)
-        equal((code, reasons.get(name, "is only for hosts") in text), (109, True), f"{name}: {text}")
+        equal((code, reasons.get(name, "is only for hosts") in text), (64, True), f"{name}: {text}")
 
 
 def the_variable_is_never_ignored_silently() -> None:

@@ -347,6 +347,10 @@ def certificates_have_ended():
 
 def the_runbook_has_all_pages():
     contains(b.coxctl("runbook"), "coxctl recover")
+    for name, former in {"lost-quorum": "lost-majority", "corruption": "damage"}.items():
+        equal(b.coxctl("runbook", former), b.coxctl("runbook", name))
+        contains(b.coxctl("__complete", "runbook", ""), name + "\t")
+    contains(b.coxctl("__complete", "token", "create", "--replace", ""), b.name + "\t")
     contains(b.coxctl("runbook", "nothing", check=False)[1], "no such runbook page: nothing")
 
 

@@ -191,7 +191,7 @@ def blockers_stop_it_before_any_change():
     etcdctl("del", key)
     execute(nodes[0], "mkdir /run/small; mount -t tmpfs -o size=8m small /run/small")
     is_rejected("coxctl migrate --state-dir /run/small/state", "has 8 MiB free")
-    contains(nodes[0].run("coxctl", "migrate", "chekc", check=False)[1], "not expected: chekc")
+    contains(nodes[0].run("coxctl", "migrate", "chekc", check=False)[1], 'unknown command "chekc"')
     equal(file_of(nodes[0], "/etc/coxswain").exists(), False)
     equal(etcdctl("get", "--prefix", "/coxswain/"), "")
 

@@ -94,8 +94,8 @@ def server(name, lines, *more):
 def the_table_matches_the_commands():
     commands = generate_reference.read_commands(pathlib.Path(COXSWAIN))
     defined = {
-        name.split()[-1]: {"help", *re.findall(r"--([\w-]+)", " ".join(flag.names for flag in flags))}
-        for name, (_, flags) in commands.items()
+        name.split()[-1]: {"help", *re.findall(r"--([\w-]+)", " ".join(flag.names for flag in command.flags))}
+        for name, command in commands.items()
     }
     for flag in generate_reference.read_upstream_flags():
         alone = defined[(COMMANDS | {"etcd": "store"})[flag.component]]

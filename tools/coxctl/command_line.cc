@@ -1,5 +1,7 @@
 #include "tools/coxctl/command_line.h"
 
+#include <fmt/format.h>
+
 #include <CLI/CLI.hpp>
 #include <algorithm>
 #include <optional>
@@ -218,7 +220,9 @@ void take_program(const Positionals& positionals, std::ptrdiff_t marked, Words* 
     std::ptrdiff_t start = std::min(positionals.room, std::ssize(*operands));
     if (positionals.required < positionals.room) {
         if (marked > start)
-            throw CLI::ExtrasError(Words(operands->begin() + start, operands->begin() + marked));
+            throw CLI::ValidationError(
+                fmt::format("unexpected argument {:?}. Put -- before a command.",
+                            operands->at(std::size_t(start))));
         if (marked > 0) start = marked;
     }
     positionals.program->allow_extra_args(false);

@@ -9,6 +9,7 @@
 #include "hosts/node/master_host.h"
 #include "hosts/node/systemd_unit.h"
 #include "base/version.h"
+#include "tools/coxctl/completion.h"
 #include "tools/coxctl/help.h"
 #include "tools/coxctl/host_commands.h"
 #include "tools/coxctl/output.h"
@@ -50,6 +51,12 @@ int main(int argc, char** argv) {
     tools::add_chaos_command(*app.get_subcommand("cluster"));
     tools::add_top_command(app);
     tools::add_explain_command(app);
+    tools::file_command(app, "version", "Print the version of this program.", [&version] {
+        return tools::print_result({{"version", std::string(base::kVersion.text)},
+                                    {"commit", std::string(base::kVersion.commit)}},
+                                   version + "\n");
+    });
+    tools::add_help(app);
     if (argc == 3 && std::string_view(argv[1]) == "__unit") {
         // To be installed with the programs, which are in that directory.
         fmt::print("{}", tools::systemd_unit(std::string(argv[2]) + "/coxswain",
@@ -57,7 +64,7 @@ int main(int argc, char** argv) {
         return 0;
     }
     if (tools::asks_for_description(argc, argv))
-        return tools::describe(app, 1, version, argc, argv);
+        return tools::describe(app, 1, version, argc, argv, tools::complete_from_cluster);
     const int usage = tools::parse_with_help(app, argc, argv);
     return usage != 0 ? usage : tools::exit_code();
 }

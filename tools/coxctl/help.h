@@ -7,7 +7,10 @@ class App;
 
 namespace tools {
 
-// Parses the command line, which runs the command. Returns 0, or the exit code of a usage error.
+// Groups the commands, and gives each its examples. Call it after the last one is added.
+void add_help(CLI::App& app);
+
+// Parses the command line, which runs the command. Returns 0, or kUsageError.
 int parse_with_help(CLI::App& app, int argc, char** argv);
 
 }  // namespace tools

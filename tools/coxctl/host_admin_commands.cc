@@ -311,7 +311,7 @@ void add_host_admin_commands(CLI::App& app) {
         ->excludes("--replace");
     create
         ->add_flag(
-            "--node", flags.node,
+            "--kubeadm,--node", flags.node,
             "Create a bootstrap token with which any number of worker nodes can run kubeadm join.")
         ->excludes("--replace", "--standby", "--uses");
     create
@@ -335,12 +335,13 @@ void add_host_admin_commands(CLI::App& app) {
                      "Renew this node's certificates now. A running control plane also renews "
                      "them automatically.",
                      certs_renew);
-    renew->add_flag("--authority", flags.authority,
+    renew->add_flag("--rotate-ca,--authority", flags.authority,
                     "Also rotate the cluster's CAs. The old CAs stay trusted until they expire, or "
                     "until coxctl revoke old-cas.");
     add_list(renew, "--add-name", flags.names,
              "Add a host or host:port at which clients reach the API to the serving "
-             "certificates of all control-plane nodes.");
+             "certificates of all control-plane nodes. The first name is also the address in "
+             "kubeconfigs.");
     add_list(renew, "--remove-name", flags.removed_names,
              "Remove a name that --add-name or init --api-address added from all serving "
              "certificates.");

@@ -5,6 +5,7 @@
 
 #include <functional>
 #include <string>
+#include <vector>
 
 #include "base/result.h"
 #include "hosts/node/master_host.h"
@@ -21,6 +22,7 @@ void add_promote_command(CLI::App& standby);
 void add_host_admin_commands(CLI::App& app);
 void add_credential_commands(CLI::App& app);  // after the previous one
 void add_runbook_command(CLI::App& app);
+std::vector<std::string> runbook_page_names(const MasterHost& host);
 void add_separate_commands(CLI::App& app);
 void add_migrate_commands(CLI::App& app);
 void add_balancer_commands(CLI::App& app);

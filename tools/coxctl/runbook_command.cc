@@ -97,7 +97,7 @@ json::object to_json(const RunbookPage& page) {
                                      {"prints", step.prints},
                                      {"text", step.text},
                                      {"onlyIf", step.only_if}});
-    return {{"name", page.name},
+    return {{"name", page.former_name.empty() ? page.name : page.former_name},
             {"title", page.title},
             {"symptoms", page.signs},
             {"steps", std::move(steps)},
@@ -110,7 +110,8 @@ base::Status print_runbook(const MasterHost& host, const std::string& wanted) {
     std::string text, names;
     for (const RunbookPage& page : runbook(runbook_facts(host))) {
         names += (names.empty() ? "" : ", ") + page.name;
-        if (!wanted.empty() && wanted != page.name && std::ranges::count(page.aliases, wanted) == 0)
+        if (!wanted.empty() && wanted != page.name && wanted != page.former_name &&
+            std::ranges::count(page.aliases, wanted) == 0)
             continue;
         text += (text.empty() ? "" : "\n") + to_text(page);
         chosen.push_back(to_json(page));
@@ -122,6 +123,13 @@ base::Status print_runbook(const MasterHost& host, const std::string& wanted) {
 }
 
 }  // namespace
+
+std::vector<std::string> runbook_page_names(const MasterHost& host) {
+    std::vector<std::string> out;
+    for (const RunbookPage& page : runbook(runbook_facts(host)))
+        out.push_back(page.name);
+    return out;
+}
 
 void add_runbook_command(CLI::App& app) {
     static std::string page;

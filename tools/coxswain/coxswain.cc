@@ -33,12 +33,14 @@
 #include "tools/coxswain/check_config.h"
 #include "tools/coxswain/config.h"
 #include "tools/coxswain/control_role.h"
+#include "tools/coxswain/examples.h"
 #include "tools/coxswain/host_role.h"
 #include "tools/coxswain/simulate_command.h"
 #include "tools/coxswain/store_role.h"
 #include "tools/coxswain/upstream_program.h"
 #include "tools/coxswain/validate_objects.h"
 #include "tools/describe.h"
+#include "tools/usage.h"
 #include "tools/coxswain/flags.h"
 
 // So that it does not pull glibc's allocator into a static program.
@@ -361,21 +363,6 @@ const Command kCommands[] = {
 constexpr const char* kTranslateHelp =
     "Print the config file that matches upstream command lines, which are separated by --.";
 
-int usage(std::FILE* out) {
-    fmt::print(out,
-               "Coxswain: a Kubernetes control plane and its datastore in one binary.\n"
-               "\n"
-               "Usage: coxswain COMMAND [flags]\n"
-               "Run coxswain COMMAND --help to list a command's flags.\n"
-               "To set up and operate a cluster, use coxctl, as in: coxctl init --worker\n"
-               "\n");
-    for (const auto& command : kCommands)
-        fmt::print(out, "  {:<16} {}\n", command.name, command.help);
-    fmt::print(out, "  {:<16} {}\n", "simulate", tools::kSimulateHelp);
-    fmt::print(out, "  {:<16} {}\n", "translate-flags", kTranslateHelp);
-    return out == stdout ? 0 : 2;
-}
-
 std::string version_line() {
     return fmt::format("coxswain {}", base::kVersion.text);
 }
@@ -419,16 +406,36 @@ int run_as(const tools::UpstreamProgram& program) {
     return run_command(command, flags.reader(), signals);
 }
 
-// All commands in one App.
+// For a command line that runs nothing: it asks for help or a description, or names no command.
 int describe_all(int argc, char** argv) {
-    CLI::App app{"Run a Kubernetes control plane and its datastore from one binary.", "coxswain"};
+    CLI::App app{
+        "Run a Kubernetes control plane and its datastore from one binary. To set up and operate a "
+        "cluster, use coxctl, as in: coxctl init --worker",
+        "coxswain"};
+    app.require_subcommand(1);
     std::list<tools::CommandFlags> flags;
     for (const auto& command : kCommands)
         flags.emplace_back(*app.add_subcommand(command.name, command.help), command.id, command.name);
     simulate::Command simulation;
     tools::add_flags(*app.add_subcommand("simulate", tools::kSimulateHelp), simulation);
     app.add_subcommand("translate-flags", kTranslateHelp);
-    return tools::describe(app, 8, version_line(), argc, argv);
+    tools::format_help(app);
+    tools::add_examples(app, tools::kCoxswainExamples);
+    if (tools::asks_for_description(argc, argv))
+        return tools::describe(app, 8, version_line(), argc, argv);
+    std::vector<std::string> words(argv + 1, argv + argc);
+    if (!words.empty() && words.front() == "help") {
+        words.erase(words.begin());
+        words.emplace_back("--help");
+    }
+    try {
+        app.parse(std::vector(words.rbegin(), words.rend()));
+    } catch (const CLI::ParseError& error) {
+        return tools::print_parse_result(app, error, [](const CLI::App&, const std::string& word) {
+            return word == "init" || word == "join" ? "Did you mean coxctl " + word + "?" : "";
+        });
+    }
+    return tools::print_usage_error("coxswain", "the command must come first");
 }
 
 }  // namespace
@@ -443,8 +450,6 @@ int main(int argc, char** argv) {
     if (const auto program = tools::UpstreamProgram::find(argv[0])) return run_as(*program);
     const std::string_view first = argc > 1 ? argv[1] : "";
     if (first == "--version" || first == "version") return fmt::print("{}\n", version_line()), 0;
-    if (tools::asks_for_description(argc, argv)) return describe_all(argc, argv);
-    if (first == "--help" || first == "-h" || first == "help") return usage(stdout);
     const bool inspects = first == "__inspect-config";
     if ((first == "__check-config" || inspects) && argc == 4) {
         // The sockets of the server that has started this check.
@@ -460,7 +465,7 @@ int main(int argc, char** argv) {
     }
     if (first == "__fixture" && argc == 3) return tools::print_fixture(argv[2]);
     if (first == "simulate") return tools::run_simulate(argc - 1, argv + 1);
-    if (first == "translate-flags") {
+    if (first == "translate-flags" && !(argc == 3 && argv[2][0] == '-')) {
         const auto text =
             hosts::upstream_flags::config_from_command_lines(std::span(g_command_line).subspan(2));
         if (!text) return fail(text.error());
@@ -475,13 +480,19 @@ int main(int argc, char** argv) {
         tools::CommandFlags flags(app, command.id, command.name);
         tools::ConfigReader& reader = flags.reader();
         auto arguments = reader.upstream().adapt(std::span(g_command_line).subspan(2));
-        if (!arguments) return fail(arguments.error());
+        if (!arguments) return tools::print_usage_error(app.get_name(), arguments.error().message);
         try {
             app.parse(std::vector(arguments->rbegin(), arguments->rend()));
         } catch (const CLI::ParseError& error) {
-            return app.exit(error);
+            tools::format_help(app);
+            tools::add_examples(app, tools::kCoxswainExamples);
+            return tools::print_parse_result(app, error);
         }
-        if (const auto read = flags.read(); !read) return fail(read.error());
+        // An error starts with the flag, the variable or the file that has the value.
+        if (const auto read = flags.read(); !read)
+            return read.error().message.starts_with("--")
+                       ? tools::print_usage_error(app.get_name(), read.error().message)
+                       : fail(read.error());
         sigset_t signals;
         block_signals(&signals);
         base::use_huge_pages_when_busy();
@@ -490,6 +501,5 @@ int main(int argc, char** argv) {
             LOG_INFO("main", "{}", note);
         return run_command(command, reader, signals);
     }
-    if (!first.empty()) fmt::print(stderr, "coxswain: unknown command {}\n\n", first);
-    return usage(stderr);
+    return describe_all(argc, argv);
 }

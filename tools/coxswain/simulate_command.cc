@@ -5,6 +5,8 @@
 #include "base/file.h"
 #include "base/huge_pages.h"
 #include "simulate/fixture.h"
+#include "tools/coxswain/examples.h"
+#include "tools/usage.h"
 
 namespace tools {
 namespace {
@@ -123,7 +125,9 @@ int run_simulate(int argc, char** argv) {
     try {
         app.parse(argc, argv);
     } catch (const CLI::ParseError& error) {
-        return app.exit(error) == 0 ? 0 : simulate::kBadInput;
+        format_help(app);
+        add_examples(app, kCoxswainExamples);
+        return print_parse_result(app, error) == 0 ? 0 : simulate::kBadInput;
     }
     // It starts a thread, and the other modes fork.
     if (command.mode == Mode::kRun) base::use_huge_pages_when_busy();
