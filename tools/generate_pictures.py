@@ -1,9 +1,10 @@
 #!/usr/bin/env python3
-"""Writes the manual's pictures: docs/top.svg from `coxctl top`, and docs/simulation.png from `coxswain simulate`.
+"""Writes the manual's pictures from real runs: docs/chaos.svg from `coxctl cluster chaos`, docs/top.svg from
+`coxctl top`, and docs/simulation.png from `coxswain simulate`.
 
 Usage: tools/generate_pictures.py [DIRECTORY], where DIRECTORY holds coxswain and coxctl (default: build/bin).
-It needs chromium. The figures of `coxctl top` differ in every run, so docs/top.svg is replaced only if its headings
-have changed. Delete the file to replace it anyway.
+It needs chromium. The figures in the first two differ in every run, so each is replaced only if its headings or its
+checks have changed. Delete the file to replace it anyway.
 """
 
 import contextlib
@@ -34,6 +35,9 @@ REPORT_STYLE = "<style>section:not([aria-label=Trial], [aria-label=Workloads]) {
 REPORT_SIZE = "1280,724"
 COLUMNS, LINES = 132, 13
 CELL_WIDTH, CELL_HEIGHT, MARGIN = 7.2, 18, 12
+CHAOS_COLUMNS = 92
+# The recording plays this much faster than the run, and then shows the result for a while.
+SPEED, HOLD_S = 3, 8
 NODES, PODS = 50, 500
 # The client that floods the API.
 EXPORTER = "system:serviceaccount:monitoring:exporter"
@@ -72,6 +76,7 @@ class Failure(Exception):
 class Line:
     style: str
     text: str
+    at_s: float = 0  # when it appeared, in a recording
 
 
 def run(*command: str | pathlib.Path) -> None:
@@ -172,32 +177,57 @@ def capture_top(binaries: pathlib.Path, work: pathlib.Path) -> list[Line]:
     return screen
 
 
-def svg(screen: list[Line]) -> str:
-    width, height = round(COLUMNS * CELL_WIDTH) + 2 * MARGIN, len(screen) * CELL_HEIGHT + 2 * MARGIN
+def record_chaos(binaries: pathlib.Path) -> list[Line]:
+    lines, start = [Line("plain", "$ coxctl cluster chaos")], time.monotonic()
+    command = [str(binaries / "coxctl"), "cluster", "chaos"]
+    with subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True) as process:
+        for text in process.stdout or ():
+            style = {"FAULT": "heading", "PASS": "pass"}.get(text.partition(" ")[0], "plain")
+            lines.append(Line(style, text.rstrip(), time.monotonic() - start))
+    if process.returncode != 0:
+        raise Failure("the chaos test has failed:\n" + "\n".join(line.text for line in lines))
+    return lines
+
+
+def animation(screen: list[Line]) -> str:
+    """CSS that shows each line from its time on. It begins with the result, which is also the still picture."""
+    length_s = screen[-1].at_s / SPEED + HOLD_S
+    rules = "".join(
+        f"@keyframes l{number}{{0%{{opacity:0}}{100 * line.at_s / SPEED / length_s:.1f}%{{opacity:1}}}}"
+        f"#l{number}{{animation:l{number} {length_s:.1f}s step-end {HOLD_S / 2 - length_s:.1f}s infinite}}\n"
+        for number, line in enumerate(screen)
+        if line.at_s and line.text
+    )
+    return f"@media (prefers-reduced-motion:no-preference){{\n{rules}}}" if rules else ""
+
+
+def svg(screen: list[Line], columns: int) -> str:
+    width, height = round(columns * CELL_WIDTH) + 2 * MARGIN, len(screen) * CELL_HEIGHT + 2 * MARGIN
     parts = [
         f'<svg xmlns="http://www.w3.org/2000/svg" width="{width}" height="{height}" viewBox="0 0 {width} {height}"'
         ' font-family="ui-monospace,Menlo,Consolas,DejaVu Sans Mono,monospace" font-size="12" fill="#e5e9ef">',
-        "<style>text{white-space:pre}.heading{fill:#11151b}</style>",
+        f"<style>text{{white-space:pre}}.heading{{fill:#11151b}}.pass{{fill:#7ee787}}{animation(screen)}</style>",
         '<rect width="100%" height="100%" rx="8" fill="#11151b"/>',
     ]
     for number, line in enumerate(screen):
+        if not line.text:
+            continue
         top, length = MARGIN + number * CELL_HEIGHT, round(len(line.text) * CELL_WIDTH)
-        if line.style == "heading":
-            parts.append(f'<rect x="{MARGIN}" y="{top}" width="{length}" height="{CELL_HEIGHT}" fill="#c9d1dc"/>')
-        if line.text:
-            # textLength keeps the columns aligned, whatever the width of the reader's font.
-            place = f'x="{MARGIN}" y="{top + 13}" textLength="{length}" xml:space="preserve"'
-            parts.append(f'<text {place} class="{line.style}">{html.escape(line.text)}</text>')
+        bar = f'<rect x="{MARGIN}" y="{top}" width="{length}" height="{CELL_HEIGHT}" fill="#c9d1dc"/>'
+        # textLength keeps the columns aligned, whatever the width of the reader's font.
+        place = f'x="{MARGIN}" y="{top + 13}" textLength="{length}" xml:space="preserve"'
+        text = f'<text {place} class="{line.style}">{html.escape(line.text)}</text>'
+        parts.append(f'<g id="l{number}">{bar if line.style == "heading" else ""}{text}</g>')
     return "\n".join([*parts, "</svg>\n"])
 
 
-def headings(picture: str) -> list[list[str]]:
-    return [text.split() for text in re.findall(r'class="heading">(.*)</text>', picture)]
+def wording(picture: str) -> list[list[str]]:
+    """Of the headings and the checks, without their figures."""
+    return [re.findall(r"[A-Za-z]+", text) for text in re.findall(r'class="(?:heading|pass)">(.*)</text>', picture)]
 
 
-def write_top(binaries: pathlib.Path, work: pathlib.Path, target: pathlib.Path) -> None:
-    picture = svg(capture_top(binaries, work))
-    if not target.exists() or headings(target.read_text()) != headings(picture):
+def write_svg(picture: str, target: pathlib.Path) -> None:
+    if not target.exists() or wording(target.read_text()) != wording(picture):
         target.write_text(picture)
 
 
@@ -222,7 +252,8 @@ def main(binaries: pathlib.Path) -> None:
             raise Failure(f"{program} is missing")
     with tempfile.TemporaryDirectory() as work:
         write_report(binaries, pathlib.Path(work), ROOT / "docs/simulation.png")
-        write_top(binaries, pathlib.Path(work), ROOT / "docs/top.svg")
+        write_svg(svg(capture_top(binaries, pathlib.Path(work)), COLUMNS), ROOT / "docs/top.svg")
+    write_svg(svg(record_chaos(binaries), CHAOS_COLUMNS), ROOT / "docs/chaos.svg")
 
 
 if __name__ == "__main__":

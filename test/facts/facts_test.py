@@ -189,7 +189,7 @@ def test_each_gate_that_differs_is_followed_or_documented(_: pathlib.Path) -> No
     ranges = re.findall(r'"(\w+)", \{(\d+), (\d+)', (ROOT / "api/feature_gates.inc").read_text())
     differing = {gate for gate, since, until in ranges if int(until) - int(since) + 1 != len(releases)}
     differing.remove("DRADeviceTaintRules")  # it only enables a resource
-    for name in "kinds/gated.inc", "hosts/upstream_flags/feature_gates.tsv", "docs/kubernetes-versions.md":
+    for name in "kinds/gated.inc", "hosts/upstream_flags/feature_gates.tsv", "docs/reference/kubernetes-versions.md":
         differing -= set(re.findall(r"\w+", (ROOT / name).read_text()))
     for folder in "apiserver", "client", "controllers", "kinds", "scheduler":
         for file in (ROOT / folder).rglob("*.cc"):

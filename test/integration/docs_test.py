@@ -1,26 +1,32 @@
 #!/usr/bin/env python3
-"""The manual is true: the examples of docs/install.md and docs/simulate.md run, and docs/reference/ is current."""
+"""The manual is true: its examples print what it shows, its generated pages are current, and its site builds.
+tools/dev conformance manual runs the examples of the other task pages."""
 
 import difflib
 import os
 import pathlib
 import re
+import subprocess
 
 from harness import (
     BUILD,
     COXCTL,
-    KUBECTL,
+    COXSWAIN,
     SOURCE,
     Failure,
     Skip,
     contains,
     equal,
+    eventually,
     kubectl_env,
     main,
     namespaces,
+    require,
     run,
     scratch,
 )
+from harness.manual import Shell, new_host, no_command_was_left_out, page, shells
+from tools import build_site
 from tools import generate_reference as reference
 
 try:
@@ -29,39 +35,17 @@ try:
 except Skip as reason:
     no_hosts = reason
 
-# Commands that cannot run in a test, and what runs instead. package_test.py covers the package.
-REPLACED = {
-    "tools/dev package": "true",
-    "apt install ./coxswain_*.deb": "true",
-    "apt remove coxswain": "true",
-}
+MDBOOK = SOURCE / ".cache/mdbook/bin/mdbook"
 env = kubectl_env(os.devnull)
 metrics = {}
 
 
-def examples(page):
-    """The commands in a page's code blocks, each preceded by the `export` lines that came before it."""
-    exports = ""
-    for language, block in re.findall(r"^ *```(\w*)\n(.*?)^ *```$", (SOURCE / page).read_text(), re.S | re.M):
-        if language == "text":
-            continue
-        equal(language, "sh", f"{page}: the language of a code block")
-        for line in block.splitlines():
-            command = line.split(" #")[0].strip()
-            if command.startswith("export "):
-                exports += command + "\n"
-            elif command in REPLACED or command.startswith(("coxctl ", "kubectl ")):
-                yield command, exports + REPLACED.get(command, command)
-            else:
-                raise Failure(f"{page}: cannot run {command!r}; add it to REPLACED in {__file__}")
-
-
 def the_reference_is_current():
-    for page, text in reference.pages(BUILD / "tools").items():
-        difference = "".join(difflib.unified_diff(page.read_text().splitlines(True), text.splitlines(True), n=0))
+    for file, text in reference.pages(BUILD / "tools").items():
+        difference = "".join(difflib.unified_diff(file.read_text().splitlines(True), text.splitlines(True), n=0))
         if difference:
             raise Failure(
-                f"{page} is stale; run `tools/dev docs`, or `tools/generate_reference.py {BUILD}/tools`\n{difference}"
+                f"{file} is stale; run `tools/dev docs`, or `tools/generate_reference.py {BUILD}/tools`\n{difference}"
             )
 
 
@@ -73,31 +57,62 @@ def the_simulation_example_runs():
     contains((work / "report.html").read_text(), "evictedPods")
 
 
-def new_host(number):
-    host = namespaces.NamespaceHost(f"cp{number}", 10 + number, disk_mb=512)
-    host.use_default_paths()
-    return host
+def the_examples_without_hosts_run():
+    if no_hosts:
+        raise no_hosts  # they use the default ports
+    require("etcdctl")
+    shells[""] = Shell()
+    try:
+        for name in "command-line.md", "coxctl.md", "locks.md", "scheduler.md":
+            page(name).run()
+    finally:
+        shells[""].run("coxctl cluster down")
+    shells[""].exports = ""
+    command = [COXSWAIN, "store", "--insecure", "--data-dir", scratch() + "/store"]
+    with subprocess.Popen(command, stderr=subprocess.DEVNULL) as store:
+        try:
+            eventually("it serves", lambda: run(COXCTL, "status", "--endpoints=127.0.0.1:2379"))
+            page("datastore.md").run()
+            page("datastore-auth.md").run()
+        finally:
+            store.kill()
 
 
 def the_install_examples_run():
     if no_hosts:
         raise no_hosts
-    first, *others = (new_host(number) for number in (1, 2, 3))
-    path = {"PATH": f"{BUILD / 'tools'}:{pathlib.Path(KUBECTL).parent}:{os.environ['PATH']}"}
-    output = {}
-    for command, script in examples("docs/install.md"):
-        if command.startswith("coxctl join"):
-            token, digest = re.search(r"--token (\S+) --ca-hash sha256:(\S+)", output["coxctl init"]).groups()
-            script = script.replace("10.0.0.1", first.address).replace("TOKEN", token).replace("HASH", digest)
-        for host in others if command.startswith("coxctl join") else [first]:
-            output[command] = host.run("bash", "-ec", script, env=env | path)
-        if command.startswith("kubectl"):
-            metrics["page"] = first.run(
-                KUBECTL, "get", "--raw=/metrics", env=kubectl_env("/etc/coxswain/admin.kubeconfig")
-            )
-    equal((output["coxctl status"].count("name=cp"), output["coxctl status"].count("leader=true")), (3, 1))
-    contains(output["kubectl get namespaces"], "kube-system")
-    equal(sorted(re.findall(r"\bcp\d", others[0].run(COXCTL, "member", "list"))), ["cp2", "cp3"], "after coxctl leave")
+    first, second, *_ = (new_host(*one) for one in {"cp1": 11, "cp2": 12, "cp3": 13, "laptop": 100}.items())
+    page("install.md").run()
+    page("kubectl.md").run()
+    metrics["page"] = first.kubectl("get", "--raw=/metrics")
+    equal(sorted(re.findall(r"\bcp\d", second.coxctl("member", "list"))), ["cp1", "cp2"], "after coxctl leave")
+
+
+def the_site_builds():
+    require(MDBOOK)
+    site = pathlib.Path(scratch(), "site")
+    build_site.build(MDBOOK, site)
+    contains((site / "docs/index.html").read_text(), 'href="concepts.html"')
+    contains("".join(file.read_text() for file in site.glob("searchindex*")), "docs/registries.html#use-a-mirror")
+
+
+def a_broken_link_fails_the_site():
+    require(MDBOOK)
+    root = pathlib.Path(scratch(), "manual").resolve()
+    (root / "docs").mkdir(parents=True)
+    (root / "README.md").write_text("# Start\n")
+    for rest, expected in {
+        "| [A](a.md) | [b](a.md#no-heading) |": "broken link: a.html#no-heading",
+        "| [A](a.md) | [b](no-page.md) |": "broken link: no-page.md",
+        "": "docs/a.md is in no table",
+    }.items():
+        (root / "docs/README.md").write_text(f"# Manual\n\n## Part\n\n| Page | Covers |\n|---|---|\n{rest}\n")
+        (root / "docs/a.md").write_text("# A\n")
+        try:
+            build_site.build(MDBOOK, root / "site", root)
+            raise Failure(f"the site builds with {rest!r}")
+        except build_site.Failure as failure:
+            contains(str(failure), expected)
 
 
 def the_metrics_reference_matches_a_running_server():
@@ -115,7 +130,11 @@ main(
     [
         the_reference_is_current,
         the_simulation_example_runs,
+        the_examples_without_hosts_run,
         the_install_examples_run,
+        no_command_was_left_out,
         the_metrics_reference_matches_a_running_server,
+        the_site_builds,
+        a_broken_link_fails_the_site,
     ]
 )

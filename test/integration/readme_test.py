@@ -8,16 +8,11 @@ import pathlib
 import re
 
 from harness import BUILD, COXCTL, KUBECTL, SOURCE, Failure, contains, equal, main, require, run, scratch
+from harness.manual import as_script, missing_lines
 from harness.readme_blocks import BLOCKS, NODE_PACKAGE, PACKAGE, TEST, UP
 
 require(KUBECTL, "haproxy")
 clone = pathlib.Path(scratch(), "coxswain")
-
-
-def shape(line):
-    """The line without what differs between runs: numbers, IDs, paths, and which member leads or fails."""
-    line = re.sub(r"\b(kill|pause) (leader|follower)\b|\b(true|false)\b", "#", line.replace(" (new)", ""))
-    return " ".join(re.sub(r"\S*(\d|/coxswain/)\S*", "#", line).split())
 
 
 def examples():
@@ -51,13 +46,13 @@ def the_examples_print_what_is_shown():
     for name in [name for name in os.environ if name.startswith(("COXCTL_", "ETCDCTL_", "KUBE"))]:
         del os.environ[name]
     for exports, command, shown in examples():
-        script = command
-        if "Ctrl-C" in command:
-            # It is stopped once it has printed as many lines.
-            script = f"coproc {{ exec {command.split(' #')[0]}; }}; head -{len(shown)} <&$COPROC; kill $COPROC_PID"
+        script = as_script(command, shown)
         output = run("bash", "-ec", exports + script, cwd=clone, env={"HOME": scratch()}, errors=True, timeout=200)
-        if missing := set(map(shape, shown)) - set(map(shape, output.splitlines())):
+        if missing := missing_lines(shown, output.splitlines()):
             raise Failure(f"{command} does not print {missing}:\n{output}")
+        if command == "coxctl cluster chaos":
+            recorded = re.findall(r">([^<]*)</text>", (SOURCE / "docs/chaos.svg").read_text())
+            equal(missing_lines(recorded, [f"$ {command}", *output.splitlines()]), set(), "docs/chaos.svg is stale")
     equal((clone / "build/demo").exists(), False, "the last example removes the cluster")
 
 

@@ -112,6 +112,8 @@ need_linters() { need clang-22 clang-tidy-22 libbenchmark-dev mypy @formatters; 
 need_sanitizers() { need "libclang-rt-$LLVM-dev" "llvm-$LLVM"; }
 need_kubernetes() { from_conda kubernetes kubelet kubernetes-server=1.34.3; }
 need_kubernetes_client() { from_conda kubernetes-client kubectl-convert kubernetes-client=1.34.3; }
+need_coredns() { from_conda coredns coredns coredns=1.8.4; }
+need_mdbook() { from_conda mdbook mdbook mdbook=0.5; }
 need_seaweedfs() { from_conda seaweedfs weed seaweedfs; }
 
 need_compiler() {
@@ -123,7 +125,8 @@ need_clients() { need etcd-client etcd-server nghttp2-client openssl curl make @
 
 need_tests() {
     need cmake tmux python3-pytest libgrpc++-dev protobuf-compiler-grpc @compiler @clients @formatters @stages @npm @containers @yaml
-    (from_conda coredns coredns coredns=1.8.4) || say "skipping the test that needs CoreDNS"
+    (need_coredns) || say "skipping the test that needs CoreDNS"
+    (need_mdbook) || say "skipping the test that needs mdBook"
     from_npm etcd3 etcd3@1.1.2
     from_npm oidc oidc-provider@8.8.1
     (need_kubernetes && need_seaweedfs) || say "skipping the tests that need kube-apiserver or SeaweedFS"

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 """Executes docs/tutorial.md on a stock Debian 13 guest under QEMU, and reboots it. The guest has no way out, so the
-page's two images are made of BusyBox, and put into the folder for archives."""
+page's image is made of this machine's BusyBox, and put into the folder for archives."""
 
 import argparse
 import os
@@ -14,10 +14,12 @@ import subprocess
 from conformance.nodes.images import Archive, busybox, layer
 from conformance.nodes.node_host import STATE, WAIT
 from harness import BUILD, SOURCE, Failure, contains, equal, eventually, main, run
+from harness.manual import page
 from harness.namespaces import DISKS, isolate
 
 DEBIAN = SOURCE / ".cache/debian-13"
-BLOCKS = re.findall(r"^```sh\n(.*?)^```", (SOURCE / "docs/tutorial.md").read_text(), re.M | re.S)
+PAGE = page("tutorial.md")
+(INSTALL,) = re.findall(r"^```sh\n(.*?)\n```", PAGE.path.read_text(), re.M | re.S)
 LONG_S = 1800
 # It adds a line to its page at each start.
 COUNTER = f"""
@@ -61,9 +63,8 @@ def make_disk(packages: list[pathlib.Path]) -> None:
     for package in packages:
         shutil.copy(package, own / "root")
     (own / "root/counter.yaml").write_text(COUNTER)
-    images, base = Archive(), layer(busybox())
-    images.add("busybox:stable", [base])
-    images.add("nginx:stable", [base, layer({"/index.html": b"Welcome\n"})], Cmd=["sh", "-c", "httpd; " + WAIT[2]])
+    images = Archive()
+    images.add("busybox:stable", [layer(busybox())])
     images.write(own / STATE[1:] / "images/tutorial.tar")
     run("mount", "-t", "overlay", "-o", f"lowerdir={own}:{DEBIAN}", "root", root)
     run("mke2fs", "-q", "-t", "ext4", "-d", root, DISKS / "disk", "6G", timeout=LONG_S)
@@ -105,13 +106,13 @@ class Guest:
         equal(code, "0", command)
         return output
 
-    def run_block(self, block: str) -> str:
-        return "".join(self.run(line) for line in block.replace("\\\n", "").splitlines())
+    def run_section(self, heading: str) -> str:
+        return "".join(self.run(step.command) for step in PAGE.section(heading))
 
     def await_traffic(self) -> None:
-        self.run(BLOCKS[0].splitlines()[-1])
+        self.run(PAGE.section("Create the cluster")[-1].command)
         get = "sleep 10; kubectl exec deployment/web -- timeout 5 wget -qO- web"
-        eventually("the Service responds", lambda: "Welcome" in self.run(get), LONG_S / 3)
+        eventually("the Service responds", lambda: "hello" in self.run(get), LONG_S / 3)
 
     def count_starts(self) -> int:
         get = r"sleep 3; (printf 'GET / HTTP/1.0\r\n\r\n' >&0; cat) <>/dev/tcp/10.0.2.15/8080"
@@ -119,15 +120,17 @@ class Guest:
 
 
 def three_commands_make_a_ready_node() -> None:
-    equal(len(BLOCKS[0].splitlines()), 3)
-    equal("warning:" in guest.run_block(BLOCKS[0]), False)
+    equal(len(PAGE.section("Create the cluster")), 2)
+    equal("warning:" in guest.run(INSTALL) + guest.run_section("Create the cluster"), False)
     contains(guest.run("kubectl get nodes -o wide"), " Ready ")
     contains(guest.run("stat -fc %T /sys/fs/cgroup"), "cgroup2")
 
 
 def the_workload_runs() -> None:
-    output = guest.run_block(BLOCKS[1])
-    contains(output, "Welcome")
+    guest.run_section("Run a workload")
+    guest.await_traffic()
+    output = guest.run_section("Check the result")
+    contains(output, "hello")
     contains(output, "The cluster is healthy")
 
 
@@ -152,7 +155,7 @@ def all_returns_after_a_reboot() -> None:
 
 
 def leave_removes_it() -> None:
-    guest.run_block(BLOCKS[-1])
+    guest.run_section("Remove the cluster")
     left = guest.run("ps -eo comm=; nft list tables; ip -br a; ls /etc /etc/systemd/system /run; findmnt -lo target")
     equal(re.findall(r"\S*(?:kube|coxswain|containerd|httpd|veth|flannel|cni_)\S*", left), [])
     contains(guest.run(f"cat {STATE}/volumes/*/index.html"), "started")

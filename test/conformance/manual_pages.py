@@ -1,0 +1,197 @@
+#!/usr/bin/env python3
+"""Runs the console blocks of the manual's task pages, in the order in which a reader might. docs_test.py has the pages
+that need no hosts. Each story starts with empty hosts. Name one to run only that."""
+
+import base64
+import hashlib
+import http.server
+import json
+import os
+import socketserver
+import ssl
+import subprocess
+import sys
+import threading
+
+from conformance.nodes.images import Archive, busybox, layer
+from conformance.nodes.node_host import WAIT, NodeHost
+from harness import SOURCE, eventually, main, run
+from harness.manual import log_in, new_host, no_command_was_left_out, page, shells
+from harness.namespaces import DISKS, OWN, NamespaceHost, isolate
+
+EXPORT_KUBECONFIG = "export KUBECONFIG=/etc/coxswain/admin.kubeconfig"
+REGISTRY = "registry.example.com"
+
+
+def power_off(*names: str) -> None:
+    for name in names:
+        NamespaceHost.all[name].power_off()
+
+
+def three_nodes_are_installed() -> None:
+    for name, number in {"cp1": 11, "cp2": 12, "cp3": 13, "laptop": 100}.items():
+        new_host(name, number)
+    page("install.md").run("2. Create the cluster", "3. Join the other hosts", "4. Check the cluster")
+
+
+def they_are_used_and_watched() -> None:
+    for name in "kubectl.md", "monitoring.md", "load-balancer.md", "doctor.md", "upgrade.md":
+        page(name).run()
+
+
+def they_are_configured() -> None:
+    page("audit.md").run()
+    page("configuration.md").run()
+
+
+def their_keys_are_changed() -> None:
+    page("encryption.md").run()
+    page("certificates.md").run()
+
+
+def a_mistake_is_undone() -> None:
+    page("backup-and-restore.md").run()
+
+
+def nodes_are_replaced() -> None:
+    page("install.md").run()
+    NamespaceHost.all["cp3"].join(NamespaceHost.all["cp1"])
+    power_off("cp3")
+    new_host("cp4", 14)
+    new_host("cp5", 15)
+    page("replace-node.md").run()
+
+
+def disasters_are_survived() -> None:
+    recovery = page("disaster-recovery.md")
+    power_off("cp2", "cp4")
+    recovery.run("Recover from a surviving node")
+    new_host("new1", 21)
+    new_host("site2", 31)
+    shells["cp1"].run(f"cp backup.db /etc/coxswain/cluster.key {shells['new1'].home}")
+    power_off("cp1")
+    recovery.run("Restore from a snapshot", "Keep a standby")
+    power_off("new1")
+    recovery.run()
+
+
+def two_servers_and_an_arbiter_share_a_vip() -> None:
+    for name, number in {"cp1": 11, "cp2": 12, "small": 13}.items():
+        new_host(name, number)
+    page("high-availability.md").run()
+
+
+def the_kubernetes_version_is_raised() -> None:
+    new_host("cp1", 11).coxctl("init", "--set=emulated-version: 1.35")
+    shells["cp1"].run(EXPORT_KUBECONFIG)
+    page("kubernetes-versions.md").run()
+
+
+def new_worker(name: str, number: int) -> NodeHost:
+    os.environ["PATH"] += f":{SOURCE}/.cache/kubernetes/bin:{SOURCE}/.cache/coredns/bin"
+    host = NodeHost(name, number).install(has_package=False)
+    log_in(host)
+    return host
+
+
+def busybox_image(name: str) -> Archive:
+    archive = Archive()
+    archive.add(name, [layer(busybox())], Cmd=WAIT)
+    return archive
+
+
+def an_application_is_reached_from_outside() -> None:
+    new_worker("cp1", 11).add_images("tutorial", busybox_image("busybox:stable"))
+    new_host("laptop", 100)
+    page("tutorial.md").run("Create the cluster", "Run a workload", "Check the result")
+    page("expose.md").run()
+    page("tutorial.md").run()
+
+
+class Registry(http.server.BaseHTTPRequestHandler):
+    """It has BusyBox under every name. Those below shop/ need ann's password."""
+
+    PASSWORD = "swordfish"
+    MANIFEST_TYPE = "application/vnd.oci.image.manifest.v1+json"
+    archive = Archive()
+
+    def content(self) -> bytes:
+        if "/blobs/" in self.path:
+            return bytes(self.archive.files[self.path.partition("sha256:")[2][:64]])
+
+        def describe(kind: str, digest: str) -> dict[str, object]:
+            size = len(self.archive.files[digest])
+            return {"mediaType": f"application/vnd.oci.image.{kind}", "digest": f"sha256:{digest}", "size": size}
+
+        (image,) = self.archive.images
+        parts = {
+            "config": describe("config.v1+json", image["Config"]),
+            "layers": [describe("layer.v1.tar", image["Layers"][0])],
+        }
+        return json.dumps({"schemaVersion": 2, "mediaType": self.MANIFEST_TYPE, **parts}).encode()
+
+    def do_GET(self) -> None:
+        login = "Basic " + base64.b64encode(f"ann:{self.PASSWORD}".encode()).decode()
+        is_allowed = not self.path.startswith("/v2/shop/") or self.headers["Authorization"] == login
+        body = self.content() if is_allowed else b""
+        self.send_response_only(200 if is_allowed else 401)
+        self.send_header("WWW-Authenticate", 'Basic realm="shop"')
+        self.send_header("Content-Type", self.MANIFEST_TYPE)
+        self.send_header("Content-Length", str(len(body)))
+        self.send_header("Docker-Content-Digest", "sha256:" + hashlib.sha256(body).hexdigest())
+        self.end_headers()
+        self.wfile.write(body if self.command == "GET" else b"")
+
+    do_HEAD = do_GET
+
+
+def start_registry(worker: NodeHost) -> None:
+    certificate, key = shells[worker.name].home / "registry-ca.crt", DISKS / "registry.key"
+    request = f"req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=registry -addext subjectAltName=DNS:{REGISTRY}"
+    run("openssl", *request.split(), "-keyout", key, "-out", certificate)
+    tls = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+    tls.load_cert_chain(certificate, key)
+    Registry.archive = busybox_image("app:1")
+    server = socketserver.ThreadingTCPServer((OWN, 5000), Registry)
+    server.socket = tls.wrap_socket(server.socket, server_side=True, do_handshake_on_connect=False)
+    threading.Thread(target=server.serve_forever, daemon=True).start()
+    worker.sh(f"echo {OWN} {REGISTRY} >>/etc/hosts")
+
+
+def a_worker_pulls_private_images() -> None:
+    new_host("cp1", 11).coxctl("init")
+    shells["cp1"].run(EXPORT_KUBECONFIG)
+    worker = new_worker("w1", 21)
+    start_registry(worker)
+    shells["cp1"].write("password.txt", Registry.PASSWORD)
+    busybox_image("example.com/offline:1").write(shells["w1"].home / "offline.tar")
+    page("nodes.md").run("Requirements", "Add a worker", "Label and taint a worker", "Configure a worker")
+    eventually("pods can be created", lambda: shells["cp1"].run("kubectl get serviceaccount default")[0] == 0)
+    page("registries.md").run()
+    page("nodes.md").run("Look inside a worker", "Give a pod a volume")
+    shells["cp1"].run("kubectl delete pods --all")
+    page("nodes.md").run()
+
+
+STORIES = {
+    "control-plane": [
+        three_nodes_are_installed,
+        they_are_used_and_watched,
+        they_are_configured,
+        their_keys_are_changed,
+        a_mistake_is_undone,
+        nodes_are_replaced,
+        disasters_are_survived,
+    ],
+    "vip": [two_servers_and_an_arbiter_share_a_vip],
+    "version": [the_kubernetes_version_is_raised],
+    "tutorial": [an_application_is_reached_from_outside],
+    "worker": [a_worker_pulls_private_images],
+}
+
+if len(sys.argv) == 1:
+    sys.exit(max(subprocess.run([sys.executable, __file__, story], check=False).returncode != 0 for story in STORIES))
+if sys.argv[1] not in STORIES:
+    sys.exit(f"unknown story {sys.argv[1]!r}; the stories are {', '.join(STORIES)}")
+isolate()
+main([*STORIES[sys.argv[1]], no_command_was_left_out])
