@@ -182,8 +182,6 @@ dep_json = dependency('boost', version: '>=1.81', modules: ['json'], static: is_
 dep_crypt = cpp.find_library('crypt', has_headers: 'crypt.h', required: etcd_api)
 with_etcd_api = dep_json.found() and dep_crypt.found()
 if with_programs
-  assert(dep_protobuf.version().startswith('3.21.') or dep_protobuf.version().startswith('21.'),
-    'the programs read the memory layout of protobuf 3.21, but @0@ was found; use --force-fallback-for=protobuf'.format(dep_protobuf.version()))
   dep_re2 = dependency('re2', include_type: 'system', default_options: others)
   # libyaml follows the same rules as the Go parser that Kubernetes uses.
   dep_libyaml = dependency('yaml-0.1', include_type: 'system', default_options: others)

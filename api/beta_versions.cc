@@ -49,9 +49,11 @@ bool rewrite_at(std::string* encoded, std::span<const int> path, Rewrite rewrite
     if (path.empty()) return rewrite(&fields) && fields.SerializeToString(encoded);
     for (int i = 0; i < fields.field_count(); ++i) {
         UnknownField* field = fields.mutable_field(i);
-        if (field->number() == path[0] && field->type() == UnknownField::TYPE_LENGTH_DELIMITED &&
-            !rewrite_at(field->mutable_length_delimited(), path.subspan(1), rewrite))
-            return false;
+        if (field->number() != path[0] || field->type() != UnknownField::TYPE_LENGTH_DELIMITED)
+            continue;
+        std::string inner(field->length_delimited());
+        if (!rewrite_at(&inner, path.subspan(1), rewrite)) return false;
+        field->set_length_delimited(inner);
     }
     return fields.SerializeToString(encoded);
 }
@@ -78,7 +80,7 @@ std::string bytes_at(const UnknownFieldSet& fields, int number) {
     for (int i = 0; i < fields.field_count(); ++i)
         if (const UnknownField& field = fields.field(i);
             field.number() == number && field.type() == UnknownField::TYPE_LENGTH_DELIMITED)
-            return field.length_delimited();
+            return std::string(field.length_delimited());
     return "";
 }
 
@@ -125,7 +127,11 @@ bool rewrite_device_request(UnknownFieldSet* fields) {
     UnknownFieldSet exactly;
     move_fields(fields, {{2, 1}, {3, 2}, {4, 3}, {5, 4}, {6, 5}, {8, 6}, {9, 7}}, &exactly);
     move_fields(fields, {{7, 3}}, fields);
-    return bytes_at(exactly, 1).empty() || exactly.SerializeToString(fields->AddLengthDelimited(2));
+    if (bytes_at(exactly, 1).empty()) return true;
+    std::string encoded;
+    if (!exactly.SerializeToString(&encoded)) return false;
+    fields->AddLengthDelimited(2, encoded);
+    return true;
 }
 
 // tolerations and capacity have other numbers.

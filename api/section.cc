@@ -72,7 +72,9 @@ const BlankPlan& blank_plan(const Descriptor* type) {
         for (int i = 0; i < d->field_count(); ++i) {
             const auto& f = *d->field(i);
             BlankPlan::Field field{
-                .varies = std::ranges::count(kVaryingFields, d->name() + "." + f.name()) > 0,
+                .varies =
+                    std::ranges::count(kVaryingFields,
+                                       std::string(d->name()).append(".").append(f.name())) > 0,
                 .is_field_set = d->name() == "FieldsV1"};
             if (f.message_type() != nullptr && !blank_plan(f.message_type()).fields.empty())
                 field.inner = &blank_plan(f.message_type());

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Measures the default release build beside upstream, and rewrites the table in README.md and docs/performance.md.
 
-The loads are those of tools/dev bench cluster (small and upstream) and of tools/dev bench store (puts and many-keys).
+The loads are those of tools/dev bench cluster (small and upstream) and of tools/dev bench store (many-keys).
 If a measurement fails, no page is changed.
 """
 
@@ -55,15 +55,10 @@ def control_plane_figures(options: argparse.Namespace) -> Iterator[Figure]:
 
 
 def datastore_figures(options: argparse.Namespace) -> Iterator[Figure]:
-    # Each title, the part of store.py that measures it, and its row there.
-    rows = [
-        ("Datastore puts per second, three members", "puts", "puts/s, 256 B, 1000 streams"),
-        (f"Datastore memory with {options.keys:,} keys (MB)", "many-keys", "resident MB with them, leader"),
-    ]
-    for title, part, row in rows:
-        for system in (store.Coxswain, store.Etcd):
-            figures = {name: figure for name, figure, _ in store.measure_one(system, [part], options)}
-            yield (title, store.Etcd.name), system is store.Etcd, figures[row]
+    title = f"Datastore memory with {options.keys:,} keys (MB)"
+    for system in (store.Coxswain, store.Etcd):
+        figures = {name: figure for name, figure, _ in store.measure_one(system, ["many-keys"], options)}
+        yield (title, store.Etcd.name), system is store.Etcd, figures["resident MB with them, leader"]
 
 
 def table_after_title(commit: str, runs: int, figures: list[Figure]) -> str:

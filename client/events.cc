@@ -34,7 +34,7 @@ std::string cut_message(const std::string& message) {
 
 EventRecorder::EventRecorder(base::Loop& loop, std::shared_ptr<Client> client,
                              EventRecorderOptions options)
-    : loop_(loop), client_(std::move(client)), options_(std::move(options)), tasks_(loop) {}
+    : client_(std::move(client)), options_(std::move(options)), tasks_(loop) {}
 
 EventRecorder::~EventRecorder() = default;
 

@@ -60,7 +60,6 @@ class EventRecorder {
     base::Task<void> write(std::string key, std::shared_ptr<core::Event> event);
     void remember(const std::string& key, const core::Event& event);
 
-    base::Loop& loop_;
     std::shared_ptr<Client> client_;
     EventRecorderOptions options_;
     base::TaskGroup tasks_;

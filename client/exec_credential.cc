@@ -33,7 +33,7 @@ base::Status run_exec_plugin(ExecPlugin plugin, net::ClientOptions* out) {
     TRY(const std::string text, output_of(plugin));
     const auto response = parse_json(text, Budget()).value_or(parse_yaml(text).value_or(nullptr));
     const auto field = [&](std::string_view pointer) {
-        boost::json::error_code ec;
+        boost::system::error_code ec;
         const auto* found = response.find_pointer(pointer, ec);
         return found != nullptr && found->is_string() ? std::string(found->get_string()) : "";
     };

@@ -66,8 +66,7 @@ bool same_labels(const Message& a, const Message& b) {
 
 Informer::Informer(base::Loop& loop, std::shared_ptr<Client> client, const ResourceInfo& resource,
                    InformerOptions options)
-    : loop_(loop),
-      client_(std::move(client)),
+    : client_(std::move(client)),
       resource_(resource),
       options_(std::move(options)),
       tasks_(loop),

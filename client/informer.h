@@ -124,7 +124,6 @@ class Informer {
     void erase(const std::string& key, const ObjectPtr& last);
     void notify(const ObjectPtr& before, const ObjectPtr& now);
 
-    base::Loop& loop_;
     std::shared_ptr<Client> client_;
     const ResourceInfo& resource_;
     InformerOptions options_;

@@ -44,7 +44,7 @@ struct Plan {
     }
 };
 
-std::string_view short_name(const std::string& full_name) {
+std::string_view short_name(std::string_view full_name) {
     constexpr std::string_view kPackage = "k8s.io.api.";
     std::string_view out = full_name;
     if (out.starts_with(kPackage)) out.remove_prefix(kPackage.size());

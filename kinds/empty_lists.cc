@@ -34,7 +34,7 @@ constexpr std::string_view kAutoscalerKind = "HorizontalPodAutoscaler";
 constexpr std::string_view kResourceSliceKind = "ResourceSlice";
 
 const boost::json::array* find_list(const boost::json::value& source, std::string_view pointer) {
-    boost::json::error_code missing;
+    boost::system::error_code missing;
     const auto* value = source.find_pointer(pointer, missing);
     return value == nullptr ? nullptr : value->if_array();
 }
@@ -47,8 +47,9 @@ bool is_empty_list(const boost::json::value& source, std::string_view pointer) {
 base::Status validate_empty_lists(const boost::json::value& source, const api::Message& object) {
     const auto* type = object.GetDescriptor();
     const auto invalid = [&](const char* api_version, const api::FieldError& error) {
-        return api::invalid(api::TypeMeta{.api_version = api_version, .kind = type->name()},
-                            api::meta_of(object).name(), {error});
+        return api::invalid(
+            api::TypeMeta{.api_version = api_version, .kind = std::string(type->name())},
+            api::meta_of(object).name(), {error});
     };
     if (type->full_name() == "k8s.io.api.autoscaling.v2.HorizontalPodAutoscaler") {
         for (const std::string direction : {"scaleUp", "scaleDown"})

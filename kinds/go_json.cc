@@ -77,7 +77,7 @@ std::string map_json(const api::Message& m, const FieldInfo& f) {
     std::string out;
     for (const auto& [key, text, message] : f.entries(m))
         out += (out.empty() ? "" : ",") + api::json_quote(key) + ":" +
-               (text != nullptr ? api::json_quote(*text) : go_json(*message));
+               (message == nullptr ? api::json_quote(text) : go_json(*message));
     return "{" + out + "}";
 }
 

@@ -61,7 +61,7 @@ void check_attribute(const DeviceAttribute& a, const Place& at) {
     a.GetReflection()->ListFields(a, &set);
     std::vector<std::string> names;
     for (const auto* field : set)
-        names.push_back(field->name());
+        names.emplace_back(field->name());
     const std::string one =
         "one of: `int`, `bool`, `string`, `version`, `ints`, `bools`, `strings`, `versions`";
     if (names.empty()) return at.invalid("", "must specify " + one);

@@ -37,7 +37,7 @@ bool stays_behind(const InputObject& object, const std::set<std::string>& contro
 // Removes what the dumped cluster has assigned.
 void make_manifest(InputObject* object) {
     const auto erase = [&](const char* parent, std::initializer_list<const char*> keys) {
-        json::error_code ec;
+        boost::system::error_code ec;
         if (auto* fields = object->value.find_pointer(parent, ec); fields && fields->is_object())
             for (const char* key : keys)
                 fields->get_object().erase(key);

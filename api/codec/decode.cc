@@ -533,7 +533,7 @@ bool Decoder::int_or_string(Message* m, const TypeInfo& info) {
 
 bool Decoder::raw_json(Message* m, const TypeInfo& info) {
     m->Clear();
-    const std::string& type = info.descriptor->name();
+    const std::string_view type = info.descriptor->name();
     // JSON keeps its null; the others are then unset.
     if (in_.peek() == Kind::kNull && type != "JSON") return in_.take_null();
     std::string text;

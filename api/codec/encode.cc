@@ -46,7 +46,7 @@ class Encoder {
         char buffer[24];
         out_.append(buffer, std::to_chars(buffer, buffer + sizeof buffer, v).ptr);
     }
-    void text(const std::string& v, FieldDescriptor::Type type) {
+    void text(std::string_view v, FieldDescriptor::Type type) {
         if (type == FieldDescriptor::TYPE_BYTES) {
             out_.push_back('"');
             out_.append(base::base64_encode(v));
@@ -279,8 +279,8 @@ void Encoder::map(const Message& m, const FieldInfo& f) {
         if (out_.back() != '{') out_.push_back(',');
         append_json_string(&out_, entry.key);
         out_.push_back(':');
-        if (entry.text != nullptr)
-            text(*entry.text, f.type);
+        if (entry.message == nullptr)
+            text(entry.text, f.type);
         else
             message(*entry.message, f.child(), nullptr);
     }

@@ -4,7 +4,8 @@
 // the codec visits every field of every object that is written. Immutable; any thread.
 //
 // Nothing is checked here: each message must be of the field's type, and each method is for one
-// kind of field. This is the only code that depends on protobuf's memory layout.
+// kind of field. This is the only code that depends on protobuf's memory layout. It knows that of
+// 3.21, and calls Reflection with any other version, or if COXSWAIN_USE_REFLECTION is defined.
 
 #include <google/protobuf/map_field.h>
 #include <google/protobuf/message.h>
@@ -12,7 +13,13 @@
 #include <cstdint>
 #include <cstring>
 #include <string>
+#include <string_view>
+#include <type_traits>
 #include <vector>
+
+#if GOOGLE_PROTOBUF_VERSION / 1000 != 3021 && !defined(COXSWAIN_USE_REFLECTION)
+#define COXSWAIN_USE_REFLECTION
+#endif
 
 namespace api::codec {
 
@@ -27,8 +34,8 @@ const Message& prototype_of(const Descriptor& type);
 
 struct MapEntry {
     std::string key;
-    // One of these is null. The other points into the map.
-    const std::string* text = nullptr;
+    // One of these points into the map: `message` unless it is null.
+    std::string_view text;
     const Message* message = nullptr;
 };
 
@@ -40,32 +47,20 @@ class FieldAccess {
 
     // Whether a singular field is present, or a list or a map has elements.
     bool is_set(const Message& m) const {
-        if (shape_ != Shape::kSingular) return size(m) > 0;
-        return (load<std::uint32_t>(m, presence_offset_) & presence_mask_) != 0;
+        return shape_ == Shape::kSingular ? is_present(m) : size(m) > 0;
     }
 
     // Singular fields. One that is not set reads as its zero value.
     template <class Number>
-    Number number(const Message& m) const {
-        return load<Number>(m, offset_);
-    }
-    const std::string& text(const Message& m) const {
-        return member<google::protobuf::internal::ArenaStringPtr>(m).Get();
-    }
-    const Message& nested(const Message& m) const {
-        const auto* present = load<const Message*>(m, offset_);
-        return present != nullptr ? *present : *empty_;
-    }
+    Number number(const Message& m) const;
+    const std::string& text(const Message& m) const;
+    const Message& nested(const Message& m) const;
 
     // Lists and maps.
-    int size(const Message& m) const {
-        return shape_ == Shape::kPointerList ? messages(m).size() : other_size(m);
-    }
-    const RepeatedPtrField<Message>& messages(const Message& m) const {
-        return member<RepeatedPtrField<Message>>(m);
-    }
+    int size(const Message& m) const;
+    const RepeatedPtrField<Message>& messages(const Message& m) const { return list<Message>(m); }
     const RepeatedPtrField<std::string>& texts(const Message& m) const {
-        return member<RepeatedPtrField<std::string>>(m);
+        return list<std::string>(m);
     }
     // In the order of their keys.
     std::vector<MapEntry> entries(const Message& m) const;
@@ -78,7 +73,7 @@ class FieldAccess {
     template <class Visit>
     void for_each_message(Message* m, const Visit& visit) const {
         if (!is_set(*m)) return;
-        if (shape_ == Shape::kSingular) return visit(load<Message*>(*m, offset_));
+        if (shape_ == Shape::kSingular) return visit(const_cast<Message*>(&nested(*m)));
         if (shape_ == Shape::kPointerList) {
             for (const Message& element : messages(*m))
                 visit(const_cast<Message*>(&element));
@@ -101,6 +96,9 @@ class FieldAccess {
         kOtherMap,
     };
 
+    bool is_present(const Message& m) const;
+    template <class T>
+    const RepeatedPtrField<T>& list(const Message& m) const;
     template <class T>
     static T load(const Message& m, std::uint32_t offset) {
         const char* const at = reinterpret_cast<const char*>(&m) + offset;
@@ -124,6 +122,67 @@ class FieldAccess {
     std::uint32_t presence_mask_ = 0;
     Shape shape_ = Shape::kSingular;
 };
+
+#ifndef COXSWAIN_USE_REFLECTION
+
+inline bool FieldAccess::is_present(const Message& m) const {
+    return (load<std::uint32_t>(m, presence_offset_) & presence_mask_) != 0;
+}
+template <class Number>
+Number FieldAccess::number(const Message& m) const {
+    return load<Number>(m, offset_);
+}
+inline const std::string& FieldAccess::text(const Message& m) const {
+    return member<google::protobuf::internal::ArenaStringPtr>(m).Get();
+}
+inline const Message& FieldAccess::nested(const Message& m) const {
+    const auto* present = load<const Message*>(m, offset_);
+    return present != nullptr ? *present : *empty_;
+}
+template <class T>
+const RepeatedPtrField<T>& FieldAccess::list(const Message& m) const {
+    return member<RepeatedPtrField<T>>(m);
+}
+inline int FieldAccess::size(const Message& m) const {
+    return shape_ == Shape::kPointerList ? messages(m).size() : other_size(m);
+}
+
+#else
+
+inline bool FieldAccess::is_present(const Message& m) const {
+    return reflection->HasField(m, field);
+}
+template <class Number>
+Number FieldAccess::number(const Message& m) const {
+    if constexpr (std::is_same_v<Number, bool>)
+        return reflection->GetBool(m, field);
+    else if constexpr (std::is_same_v<Number, std::int32_t>)
+        return reflection->GetInt32(m, field);
+    else if constexpr (std::is_same_v<Number, std::int64_t>)
+        return reflection->GetInt64(m, field);
+    else
+        return reflection->GetDouble(m, field);
+}
+inline const std::string& FieldAccess::text(const Message& m) const {
+    // Only a Cord would be copied into the last argument.
+    return reflection->GetStringReference(m, field, nullptr);
+}
+inline const Message& FieldAccess::nested(const Message& m) const {
+    return reflection->GetMessage(m, field);
+}
+template <class T>
+const RepeatedPtrField<T>& FieldAccess::list(const Message& m) const {
+// Its successor returns a view, which copies each string that is read.
+#pragma GCC diagnostic push
+#pragma GCC diagnostic ignored "-Wdeprecated-declarations"
+    return reflection->GetRepeatedPtrField<T>(m, field);
+#pragma GCC diagnostic pop
+}
+inline int FieldAccess::size(const Message& m) const {
+    return reflection->FieldSize(m, field);
+}
+
+#endif
 
 // Adds the entry, or finds the one there is.
 google::protobuf::MapValueRef map_value(Message* m, const FieldDescriptor* f,

@@ -8,7 +8,7 @@ namespace {
 
 Form form_of(const Descriptor& d, const std::string& json_form) {
     if (json_form.empty()) return Form::kObject;
-    const std::string& name = d.name();
+    const std::string_view name = d.name();
     static const std::unordered_map<std::string_view, Form> kForms = {
         {"Quantity", Form::kQuantity},
         {"QuantityValue", Form::kQuantity},
@@ -115,10 +115,10 @@ const TypeInfo& FieldInfo::child() const {
 }
 
 std::string go_type(const Descriptor* d) {
-    const std::string& package = d->file()->package();
-    std::string last = package.substr(package.rfind('.') + 1);
+    const std::string_view package = d->file()->package();
+    std::string last(package.substr(package.rfind('.') + 1));
     if (d->name() == "Quantity" || d->name() == "QuantityValue") last = "resource";
-    return last + "." + d->name();
+    return last + "." + std::string(d->name());
 }
 
 std::string go_type(const FieldInfo& f) {

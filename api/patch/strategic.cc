@@ -367,8 +367,9 @@ base::Result<json::array> StrategicMerger::merge_elements(json::array original,
                                                           const FieldSchema& field) {
     if (field.merge_key.empty())
         return unprocessable("cannot merge lists without merge key for type " +
-                             (field.value.type == nullptr ? std::string("unknown")
-                                                          : field.value.type->descriptor->name()));
+                             (field.value.type == nullptr
+                                  ? std::string("unknown")
+                                  : std::string(field.value.type->descriptor->name())));
     const Positions before_at(original, field.merge_key);
     json::array changes;
     json::array doomed;

@@ -99,7 +99,7 @@ base::Status read_toleration_config(const std::string& text, AdmissionConfig* ou
 base::Result<std::map<std::string, NodeLabels>> read_node_selectors(const std::string& text) {
     TRY(const auto file, api::parse_yaml(text));
     std::map<std::string, NodeLabels> out;
-    boost::json::error_code missing;
+    boost::system::error_code missing;
     const auto* all = file.find_pointer("/podNodeSelectorPluginConfig", missing);
     if (file.is_null() || (all != nullptr && all->is_null())) return out;
     if (all == nullptr || !all->is_object())

@@ -35,7 +35,7 @@ base::Result<ManifestFiles> read_manifest_files(const std::string& directory) {
 
 // Null if it is missing.
 boost::json::value manifest_field(const boost::json::value& value, std::string_view pointer) {
-    boost::json::error_code missing;
+    boost::system::error_code missing;
     const auto* found = value.find_pointer(pointer, missing);
     return found != nullptr ? *found : nullptr;
 }

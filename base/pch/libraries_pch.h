@@ -8,7 +8,9 @@
 #include <fmt/ranges.h>
 #include <google/protobuf/extension_set.h>
 #include <google/protobuf/generated_message_reflection.h>
+#if __has_include(<google/protobuf/map_field_inl.h>)
 #include <google/protobuf/map_field_inl.h>
+#endif
 #include <google/protobuf/message.h>
 #include <algorithm>
 #include <boost/algorithm/string.hpp>

@@ -55,7 +55,8 @@ void add_signed(int number, std::int64_t value, ProtoFields* out) {
 }
 
 void add_message(int number, const ProtoFields& message, ProtoFields* out) {
-    message.SerializeToString(out->AddLengthDelimited(number));
+    std::string encoded;
+    if (message.SerializeToString(&encoded)) out->AddLengthDelimited(number, encoded);
 }
 
 // `series` is as name{a="b",c="d"}.
@@ -63,12 +64,13 @@ void add_label_pairs(std::string_view series, ProtoFields* metric) {
     for (take_until('{', &series); !series.empty(); take_until(',', &series)) {
         ProtoFields pair;
         pair.AddLengthDelimited(1, std::string(take_until('=', &series)));
-        std::string* const value = pair.AddLengthDelimited(2);
+        std::string value;
         for (take_until('"', &series); series.size() > 1 && series[0] != '"';) {
             const std::size_t size = series[0] == '\\' ? 2 : 1;
-            *value += series.starts_with("\\n") ? '\n' : series[size - 1];
+            value += series.starts_with("\\n") ? '\n' : series[size - 1];
             series.remove_prefix(size);
         }
+        pair.AddLengthDelimited(2, value);
         add_message(1, pair, metric);
     }
 }
@@ -153,7 +155,7 @@ std::string take_family(std::string_view* page) {
         add_message(4, metric, &family);
     }
     std::string out;
-    family.SerializeToString(&out);
+    (void)family.SerializeToString(&out);
     return out;
 }
 

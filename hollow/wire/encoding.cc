@@ -59,7 +59,7 @@ std::string_view take_field(std::string_view* message, int number) {
         if ((type != kVarint && type != kLengthDelimited) || !in.ReadVarint64(&value)) break;
         const auto content =
             type == kVarint ? all.substr(begin, position() - begin) : all.substr(position(), value);
-        if (type == kLengthDelimited) in.Skip(static_cast<int>(content.size()));
+        if (type == kLengthDelimited) (void)in.Skip(static_cast<int>(content.size()));
         if (static_cast<int>(tag >> 3) != number) continue;
         *message = all.substr(position());
         return content;

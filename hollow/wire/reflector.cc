@@ -170,7 +170,7 @@ void Reflector::read_events(std::string_view bytes) {
         const auto object = unwrap(event.envelope);
         if (event.type == "ERROR") {
             api::meta::Status status;
-            status.ParseFromArray(object.data(), static_cast<int>(object.size()));
+            (void)status.ParseFromArray(object.data(), static_cast<int>(object.size()));
             return retry(response_error(status.code(), event.envelope), status.code() != 429);
         }
         ++connection_.fleet().stats.watch_events;

@@ -41,7 +41,8 @@ api::core::Node initial_node(const std::string& name, int index) {
 base::Status decode_into(std::string_view object, google::protobuf::Message* message) {
     if (!object.empty() && message->ParseFromArray(object.data(), static_cast<int>(object.size())))
         return {};
-    return base::internal_error("cannot decode the response as " + message->GetTypeName());
+    return base::internal_error("cannot decode the response as " +
+                                std::string(message->GetTypeName()));
 }
 
 }  // namespace

@@ -36,7 +36,7 @@ base::Result<std::vector<std::string>> first_field(const std::string& message) {
     for (int i = 0; i < fields.field_count(); ++i)
         if (const auto& field = fields.field(i);
             field.number() == 1 && field.type() == field.TYPE_LENGTH_DELIMITED)
-            out.push_back(field.length_delimited());
+            out.emplace_back(field.length_delimited());
     return out;
 }
 
@@ -104,7 +104,7 @@ base::Status remove_pods(const std::string& socket) {
         for (const std::string& id : ids)
             fields.AddLengthDelimited(1, id);
         std::string request;
-        fields.SerializeToString(&request);
+        (void)fields.SerializeToString(&request);
         for (const char* method : {"StopPodSandbox", "RemovePodSandbox"})
             TRY_VOID(call_runtime(socket, method, request, kTimeout));
     }

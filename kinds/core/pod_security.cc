@@ -354,7 +354,7 @@ void check_volumes(const Seen& pod, Found* out) {
         const auto& source = volume.volumesource();
         std::vector<const google::protobuf::FieldDescriptor*> fields;
         source.GetReflection()->ListFields(source, &fields);
-        const std::string type = fields.empty() ? "unknown" : fields[0]->name();
+        const std::string type(fields.empty() ? "unknown" : fields[0]->name());
         if (kAllowed.contains(type)) continue;
         bad.push_back(volume.name());
         types.insert(type);

@@ -60,7 +60,7 @@ void check_claim_template(const core::EphemeralVolumeSource& v, const Place& at)
     std::vector<const google::protobuf::FieldDescriptor*> set;
     m.GetReflection()->ListFields(m, &set);
     for (const auto* field : set) {
-        const std::string& name = field->name();
+        const std::string name(field->name());
         const bool is_text = !field->is_repeated() &&
                              field->type() == google::protobuf::FieldDescriptor::TYPE_STRING;
         if (name == "labels" || name == "annotations" ||

@@ -40,7 +40,7 @@ std::string key_default(const TypeInfo& element, const std::string& name) {
     CHECK(slot != element.slots.end() && slot->second.field != nullptr, "{} has no {}",
           element.descriptor->full_name(), name);
     const FieldInfo& f = *slot->second.field;
-    const std::string& type = element.descriptor->name();
+    const std::string_view type = element.descriptor->name();
     if (name == "protocol" && (type == "ContainerPort" || type == "ServicePort")) return R"("TCP")";
     const bool empty = (f.always && !f.pointer) || type == "LocalObjectReference";
     if (!empty) return "";

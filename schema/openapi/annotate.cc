@@ -93,7 +93,7 @@ void annotate(std::string_view name, Dialect dialect, boost::json::value* schema
         const std::string_view pointer = row->second[1];
         const std::string_view keyword = row->second[2];
         const std::string_view text = row->second[3];
-        boost::json::error_code missing;
+        boost::system::error_code missing;
         auto* found = schema->find_pointer(pointer, missing);
         CHECK(found != nullptr, "{} has no {}", name, pointer);
         auto& target = found->get_object();

@@ -18,7 +18,7 @@ std::string reference_in(const json::value& value) {
 
 // Null when there is no such object.
 const json::value* target_of(std::string_view reference, const json::value& document) {
-    json::error_code ec;
+    boost::system::error_code ec;
     const auto* found = document.find_pointer(reference.substr(1), ec);
     return found != nullptr && found->is_object() ? found : nullptr;
 }

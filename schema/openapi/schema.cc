@@ -142,7 +142,7 @@ std::string custom_name(const ResourceInfo& r) {
 }  // namespace
 
 std::string schema_name(const Descriptor* d) {
-    std::string name = d->full_name();
+    std::string name(d->full_name());
     constexpr std::string_view kRoot = "k8s.io.";
     if (name.starts_with(kRoot)) name = "io.k8s." + name.substr(kRoot.size());
     for (auto& c : name)
@@ -223,7 +223,7 @@ void Schemas::add(const Descriptor* d) {
     const auto form = codec::type_info(d).form;
     json::object schema =
         form == codec::Form::kObject ? object_schema(d) : special(form, d, dialect_);
-    if (const auto it = kinds().find(d->full_name()); it != kinds().end()) {
+    if (const auto it = kinds().find(std::string(d->full_name())); it != kinds().end()) {
         json::array list;
         for (const auto& kind : it->second)
             list.push_back(kind);

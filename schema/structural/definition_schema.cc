@@ -344,7 +344,9 @@ void check_root_fields(const Props& schema, const std::string& path, FieldErrors
     std::vector<const google::protobuf::FieldDescriptor*> set;
     schema.GetReflection()->ListFields(schema, &set);
     if (std::all_of(set.begin(), set.end(),
-                    [&](const auto* field) { return kNames.contains(name_of(field->name())); }))
+                    [&](const auto* field) {
+                        return kNames.contains(name_of(std::string(field->name())));
+                    }))
         return;
     errors->push_back(FieldError::invalid_raw(
         path, shown(to_value(schema)),

@@ -177,7 +177,7 @@ std::int64_t Field::integer(std::int64_t min, std::int64_t max, std::int64_t oth
 }
 
 double Field::number(double otherwise) const {
-    json::error_code ec;
+    boost::system::error_code ec;
     if (const auto n = value().to_number<double>(ec); !ec && n >= 0 && n <= 1e9) return n;
     if (*this) fail("must be a number from 0 to a billion");
     return otherwise;

@@ -39,7 +39,7 @@ bool screen(InputObject* object, Caveats* caveats) {
         !text_at(object->value, "/metadata/annotations/helm.sh~1hook").empty())
         return note("The pods of Helm hooks and tests are not loaded"), false;
     // Redaction may leave these as numbers or lists.
-    json::error_code ec;
+    boost::system::error_code ec;
     if (auto* info = object->value.find_pointer("/status/nodeInfo", ec); info && info->is_object())
         for (const char* key : {"machineID", "systemUUID", "bootID"})
             info->get_object().erase(key);
@@ -73,7 +73,7 @@ void upgrade_version(InputObject* object) {
     for (const auto& [old, successor] : kSuccessors)
         if (RE2::FullMatch(type, old)) object->value.at("apiVersion") = successor;
     // There, an empty selector matches no pod.
-    json::error_code ec;
+    boost::system::error_code ec;
     if (auto* selector = object->value.find_pointer("/spec/selector", ec);
         type.starts_with("policy/v1beta1") && selector != nullptr && *selector == json::object())
         *selector = nullptr;
@@ -82,7 +82,7 @@ void upgrade_version(InputObject* object) {
 }  // namespace
 
 std::string text_at(const json::value& value, std::string_view pointer) {
-    json::error_code ec;
+    boost::system::error_code ec;
     const auto* found = value.find_pointer(pointer, ec);
     return found != nullptr && found->is_string() ? std::string(found->get_string()) : "";
 }

@@ -16,7 +16,7 @@ constexpr const char* kKarpenterPool = "karpenter.sh/nodepool";
 // The pool's size at its limits, if new nodes are like the first. Nullopt if a limit is invalid.
 std::optional<std::size_t> karpenter_maximum(const json::value& pool,
                                              const std::vector<NodePtr>& nodes) {
-    json::error_code ec;
+    boost::system::error_code ec;
     // A static pool does not grow.
     if (pool.find_pointer("/spec/replicas", ec) != nullptr) return nodes.size();
     const auto* limits = pool.find_pointer("/spec/limits", ec);

@@ -28,7 +28,7 @@ constexpr std::int64_t kMemoryBytes = std::int64_t{256} << 30;
 constexpr std::int64_t kPods = 110;
 
 std::int64_t integer_at(const json::value& value, std::string_view pointer) {
-    json::error_code ec;
+    boost::system::error_code ec;
     const auto* found = value.find_pointer(pointer, ec);
     return found != nullptr && found->is_int64() ? found->get_int64() : 0;
 }
@@ -82,7 +82,7 @@ std::optional<PodSpec> pod_spec_of(const InputObject& object) {
     const char* pointer = object.kind() == "Pod"       ? "/spec"
                           : object.kind() == "CronJob" ? "/spec/jobTemplate/spec/template/spec"
                                                        : "/spec/template/spec";
-    json::error_code ec;
+    boost::system::error_code ec;
     const auto* spec = object.value.find_pointer(pointer, ec);
     PodSpec out;
     if (object.is_custom() || spec == nullptr || !api::from_value(*spec, &out)) return std::nullopt;

@@ -135,7 +135,7 @@ base::Result<Baseline> Baseline::read(const std::string& file) {
             if (const auto* assumption = row.as_object().if_contains("assumption"))
                 for (const auto& name : row.at("names").as_array())
                     out.doubts.emplace(doubt_named(*assumption), name.as_string());
-        json::error_code ec;
+        boost::system::error_code ec;
         if (const auto* judged = report.find_pointer("/check/coverage/judged", ec))
             for (const auto& row : judged->as_array()) {
                 auto& services = out.judged[std::string(row.at("name").as_string())];

@@ -53,7 +53,7 @@ void expect_map_as_reflected(const Message& m, const FieldInfo& f) {
     using Pairs = std::vector<std::pair<std::string, std::string>>;
     Pairs found;
     for (const auto& [key, text, message] : f.entries(m))
-        found.emplace_back(key, text != nullptr ? *text : message->DebugString());
+        found.emplace_back(key, message != nullptr ? message->DebugString() : std::string(text));
     EXPECT_EQ(found, Pairs(sorted.begin(), sorted.end()));
 }
 

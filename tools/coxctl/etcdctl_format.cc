@@ -78,10 +78,10 @@ json::object message_json(const Message& message) {
 }
 
 std::string label_of(const FieldDescriptor* field) {
-    static const std::map<std::string, std::string> kIrregular{
+    static const std::map<std::string_view, std::string> kIrregular{
         {"cluster_id", "ClusterID"}, {"member_id", "MemberID"}, {"keys", "Key"}};
     if (kIrregular.contains(field->name())) return kIrregular.at(field->name());
-    std::string out = field->json_name();
+    std::string out(field->json_name());
     out.front() = static_cast<char>(std::toupper(out.front()));
     return out;
 }
@@ -90,7 +90,7 @@ std::string scalar_text(const Message& message, const FieldDescriptor* field, in
                         bool is_hex) {
     if (field->enum_type() != nullptr)
         return (field->name() == "permType" ? " " : "") +
-               message.GetReflection()->GetEnum(message, field)->name();
+               std::string(message.GetReflection()->GetEnum(message, field)->name());
     const json::value value = scalar_at(message, field, index);
     if (value.is_string()) return go_quoted(value.get_string());
     if (is_hex && value.is_int64() && (field->name() == "ID" || field->name() == "lease"))
@@ -102,7 +102,7 @@ std::string scalar_text(const Message& message, const FieldDescriptor* field, in
 
 void append_fields(const Message& message, const std::string& prefix, bool is_hex,
                    std::string* out) {
-    const std::string& type = message.GetDescriptor()->name();
+    const std::string_view type = message.GetDescriptor()->name();
     std::vector<const FieldDescriptor*> fields;
     fields.reserve(std::size_t(message.GetDescriptor()->field_count()));
     for (int i = 0; i < message.GetDescriptor()->field_count(); ++i)
@@ -132,7 +132,7 @@ void append_fields(const Message& message, const std::string& prefix, bool is_he
 
 json::object etcdctl_json(const Message& response) {
     json::object plain = message_json(response);
-    const std::string& type = response.GetDescriptor()->name();
+    const std::string_view type = response.GetDescriptor()->name();
     // Go's client has types of its own for watches and leases, which omit nothing.
     json::object out;
     const auto copy = [&](const char* name, const char* field, json::value zero) {

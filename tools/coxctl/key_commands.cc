@@ -82,8 +82,9 @@ base::Result<pb::RangeRequest> range_request(const KeyFlags& flags) {
     request.set_max_mod_revision(flags.max_mod);
     auto order = pb::RangeRequest::NONE;
     auto by = pb::RangeRequest::KEY;
-    pb::RangeRequest::SortOrder_Parse(flags.order, &order);
-    pb::RangeRequest::SortTarget_Parse(flags.sort_by == "MODIFY" ? "MOD" : flags.sort_by, &by);
+    (void)pb::RangeRequest::SortOrder_Parse(flags.order, &order);
+    (void)pb::RangeRequest::SortTarget_Parse(flags.sort_by == "MODIFY" ? "MOD" : flags.sort_by,
+                                             &by);
     request.set_sort_order(order);
     request.set_sort_target(by);
     return request;

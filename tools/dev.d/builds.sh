@@ -13,8 +13,8 @@ configure() {
         # conda-forge has only shared libraries.
         build) options=(-Dtests=disabled)
             [ -n "$CONDA" ] || options=(-Dprefer_static=true -Dopenssl="$(own_libraries)/openssl" -Disal="$(own_libraries)/libisal" ${PROFILE:+"-Dpgo=$PROFILE"}) ;;
-        # Of up and test. conda-forge's toolchain has no GoogleTest.
-        build-quick) options=(-Doptimization=0 -Db_staticpic=false ${CONDA:+-Dtests=disabled}) ;;
+        # Of up and test.
+        build-quick) options=(-Doptimization=0 -Db_staticpic=false) ;;
         build-dev) options=(-Doptimization=0 -Djoined=false -Db_pch=true) ;;
         build-lint) options=(-Doptimization=0 -Djoined=false) ;;
         build-asan) options=(-Doptimization=0 "${sanitizers[@]}") ;;

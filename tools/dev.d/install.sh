@@ -16,14 +16,13 @@ LIBRARIES=(
 CONDA=""
 case ${TOOLCHAIN:-debian}/${1:-help} in
     debian/* | */help) ;;
-    conda/up | conda/build)
+    conda/up | conda/build | conda/test)
         CONDA=$PWD/.cache/conda
-        export PATH=$CONDA/bin:$PATH CXX="ccache clang++" CXX_LD=lld AR=x86_64-conda-linux-gnu-ar COMPILER_MALLOC=""
-        export CPLUS_INCLUDE_PATH=$CONDA/include BOOST_ROOT=$CONDA
-        # This Abseil's pkg-config files omit one of its libraries.
-        export LDFLAGS="-L$CONDA/lib -Wl,-rpath,$CONDA/lib -labsl_time_zone"
+        export PATH=$CONDA/bin:$PATH CXX="${CXX:-ccache clang++}" AR=x86_64-conda-linux-gnu-ar COMPILER_MALLOC=""
+        export CPLUS_INCLUDE_PATH=$CONDA/include BOOST_ROOT=$CONDA INSTALLED_PACKAGES=$CONDA/environment.yml
+        export LDFLAGS="-L$CONDA/lib -Wl,-rpath,$CONDA/lib"
         export PKG_CONFIG_LIBDIR=$CONDA/lib/pkgconfig:$CONDA/share/pkgconfig ;;
-    *) usage "TOOLCHAIN must be debian, or conda for the commands up and build" ;;
+    *) usage "TOOLCHAIN must be debian, or conda for the commands up, build and test" ;;
 esac
 
 # One compiler builds the release and the sanitizer builds. With these settings ccache shares objects between checkouts.
@@ -70,7 +69,7 @@ install_packages() (
     done
     [ ${#missing[@]} -eq 0 ] && exit
     if [ -z "$LLVM" ] || ! $sudo true; then
-        fail "installing packages requires root on Debian 12 or 13. Otherwise, run: TOOLCHAIN=conda tools/dev up (or build)"
+        fail "installing packages requires root on Debian 12 or 13. Otherwise, run: TOOLCHAIN=conda tools/dev up (or test, or build)"
     fi
     say "installing ${missing[*]}"
     # Debian starts a package's service on installation; a policy of 101 keeps etcd and haproxy off.

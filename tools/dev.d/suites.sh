@@ -13,7 +13,7 @@ run_suite() {
     # shellcheck disable=SC2086
     need $needs
     case $command/$name in
-        */facts | */libraries | */metrics-server | */micro | */packages) ;;
+        */facts | */libraries | */metrics-server | */micro | */packages | */toolchains) ;;
         bench/*) need @clients; release bin bench/{api_load,flood,floors,grpc_echo} ;;
         *) need @clients; release ;;
     esac

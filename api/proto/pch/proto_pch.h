@@ -8,7 +8,9 @@
 #include <google/protobuf/io/coded_stream.h>
 #include <google/protobuf/map.h>
 #include <google/protobuf/map_entry.h>
+#if __has_include(<google/protobuf/map_field_inl.h>)
 #include <google/protobuf/map_field_inl.h>
+#endif
 #include <google/protobuf/message.h>
 #include <google/protobuf/metadata_lite.h>
 #include <google/protobuf/reflection_ops.h>

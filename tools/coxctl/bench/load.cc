@@ -231,7 +231,7 @@ class Run {
             if (field.number == pb::WatchResponse::kCreatedFieldNumber) --uncreated_watches_;
             if (field.number == pb::WatchResponse::kCanceledFieldNumber) {
                 pb::WatchResponse response;
-                response.ParseFromString(std::string(message));
+                (void)response.ParseFromString(std::string(message));
                 return base::unavailable("the server canceled a watch: " +
                                          response.cancel_reason());
             }
