@@ -147,7 +147,8 @@ class Registry(http.server.BaseHTTPRequestHandler):
 
 def start_registry(worker: NodeHost) -> None:
     certificate, key = shells[worker.name].home / "registry-ca.crt", DISKS / "registry.key"
-    request = f"req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=registry -addext subjectAltName=DNS:{REGISTRY}"
+    request = "req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=registry"
+    request += f" -addext subjectAltName=DNS:{REGISTRY}"
     run("openssl", *request.split(), "-keyout", key, "-out", certificate)
     tls = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
     tls.load_cert_chain(certificate, key)

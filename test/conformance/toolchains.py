@@ -3,8 +3,8 @@
 
     toolchains.py [clang++] [g++]
 
-The clone and its builds stay in .cache/toolchains, so a second run compiles only what has changed. Remove that directory
-to get newer packages.
+The clone and its builds stay in .cache/toolchains, so a second run compiles only what has changed. Remove that
+directory to get newer packages.
 """
 
 import functools

@@ -2,8 +2,8 @@
 
 In a block, `HOST# ` or `HOST$ ` starts a command on that host, and `$ ` one on this machine. The lines up to the next
 command are its output on a terminal, in which `...` stands for lines that the page leaves out. A command must succeed,
-unless its comment says `exits with N` or `Ctrl-C`. Any other block whose first line is `# PATH` is a file, which is written on the
-host of the next command.
+unless its comment says `exits with N` or `Ctrl-C`. Any other block whose first line is `# PATH` is a file, which is
+written on the host of the next command.
 
 With COXSWAIN_RECORD=1, output that is missing or differs is written to the page instead of failing the test.
 """

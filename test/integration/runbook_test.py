@@ -181,7 +181,7 @@ operator: Operator
 
 
 def one_voter_is_restored_from_its_bucket() -> None:
-    global operator  # noqa: PLW0603: the next tests go on with this cluster
+    global operator  # noqa: PLW0603 - the next tests go on with this cluster
     bucket = Bucket(OWN, ACCESS_KEY, REGION)
     (DISKS / "credentials").write_text(CREDENTIALS)
     spec = {

@@ -1,8 +1,8 @@
 #!/usr/bin/env python3
 """Looks for wrong verdicts of `coxswain simulate check --baseline`, with random changes to random manifests.
 
-Each seed builds a chart with a sound Deployment, a sound ensemble and a weak workload. Each harmful change is made once,
-among harmless ones, and must not pass. Harmless changes alone must pass. COXSWAIN_SEED is the first seed, and
+Each seed builds a chart with a sound Deployment, a sound ensemble and a weak workload. Each harmful change is made
+once, among harmless ones, and must not pass. Harmless changes alone must pass. COXSWAIN_SEED is the first seed, and
 COXSWAIN_SEEDS their number.
 """
 

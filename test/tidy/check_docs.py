@@ -12,7 +12,7 @@ FENCE = re.compile(r"^ *```.*?^ *```$", re.S | re.M)
 SPAN = re.compile(r"`([^`]+)`")
 FLAG = re.compile(r"(?<![\w-])--[a-z][a-z0-9-]*")
 # Flags of other programs, flags that the manual lists as unsupported, and its example of a typo.
-FOREIGN_FLAGS = """--as --bin-dir --controllers --runtime-config --prefxi
+FOREIGN_FLAGS = """--as --bin-dir --controllers --runtime-config --prefxi --webhook-cert-path
     --kubelet-insecure-tls --kubelet-use-node-status-port"""
 # Words to avoid, and the standard terms for them.
 WORDING = {
