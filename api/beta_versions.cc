@@ -92,7 +92,8 @@ bool rewrite_ingress_backend(UnknownFieldSet* fields) {
     service.set_name(bytes_at(*fields, 1));
     service.mutable_port()->set_name(port.strval());
     service.mutable_port()->set_number(port.intval());
-    if (!service.name().empty()) fields->AddLengthDelimited(4, service.SerializeAsString());
+    const std::string encoded = service.SerializeAsString();
+    if (!service.name().empty()) fields->AddLengthDelimited(4, encoded);
     return true;
 }
 

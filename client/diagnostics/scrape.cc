@@ -54,23 +54,28 @@ void add_signed(int number, std::int64_t value, ProtoFields* out) {
     out->AddVarint(number, google::protobuf::internal::WireFormatLite::ZigZagEncode64(value));
 }
 
+// Clang 18 cannot link with the overload for temporaries in a protobuf that GCC has built.
+void add_text(int number, const std::string& text, ProtoFields* out) {
+    out->AddLengthDelimited(number, text);
+}
+
 void add_message(int number, const ProtoFields& message, ProtoFields* out) {
     std::string encoded;
-    if (message.SerializeToString(&encoded)) out->AddLengthDelimited(number, encoded);
+    if (message.SerializeToString(&encoded)) add_text(number, encoded, out);
 }
 
 // `series` is as name{a="b",c="d"}.
 void add_label_pairs(std::string_view series, ProtoFields* metric) {
     for (take_until('{', &series); !series.empty(); take_until(',', &series)) {
         ProtoFields pair;
-        pair.AddLengthDelimited(1, std::string(take_until('=', &series)));
+        add_text(1, std::string(take_until('=', &series)), &pair);
         std::string value;
         for (take_until('"', &series); series.size() > 1 && series[0] != '"';) {
             const std::size_t size = series[0] == '\\' ? 2 : 1;
             value += series.starts_with("\\n") ? '\n' : series[size - 1];
             series.remove_prefix(size);
         }
-        pair.AddLengthDelimited(2, value);
+        add_text(2, value, &pair);
         add_message(1, pair, metric);
     }
 }
@@ -135,8 +140,8 @@ void take_histogram(std::string_view* page, ProtoFields* metric) {
 std::string take_family(std::string_view* page) {
     ProtoFields family;
     std::string_view help = take_until('\n', page).substr(std::string_view("# HELP ").size());
-    family.AddLengthDelimited(1, std::string(take_until(' ', &help)));
-    family.AddLengthDelimited(2, std::string(help));
+    add_text(1, std::string(take_until(' ', &help)), &family);
+    add_text(2, std::string(help), &family);
     const std::string_view type = take_until('\n', page);
     const bool is_histogram = type.ends_with(" histogram");
     const bool is_gauge = type.ends_with(" gauge");

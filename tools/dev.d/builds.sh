@@ -34,7 +34,8 @@ configure() {
     [ "$(cat "$dir/asked" 2>/dev/null)" != "$asked" ] || [ ! -f "$dir/build.ninja" ] || return 0
     # Only Meson's state is removed: build/ may contain a cluster.
     rm -rf "$dir/meson-private" "$dir/build.ninja"
-    meson setup "$dir" "${options[@]}" >&2
+    # Meson 1.12 warns about each joined unit, because it is a source in the build directory.
+    meson setup "$dir" "${options[@]}" | sed '/joined\/.* is a generated file/d' >&2
     echo "$asked" >"$dir/asked"
 }
 
