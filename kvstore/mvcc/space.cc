@@ -23,7 +23,11 @@ class Nowhere final : public leveldb::WritableFile {
 
 base::Result<std::optional<std::string>> Database::defragment(const std::string& begin,
                                                               std::size_t bytes) const {
-    if (level_->env().lacks_room() || level_->room() < level_->merge_bytes())
+    const auto has_room = [&] { return level_->room() >= level_->merge_bytes(); };
+    // A blocked write notices freed space only when it tries again, five times a second.
+    for (int look = 0; look < 20 && level_->env().lacks_room() && has_room(); ++look)
+        level_->env().SleepForMicroseconds(50'000);
+    if (level_->env().lacks_room() || !has_room())
         return base::Error(base::Code::kResourceExhausted,
                            "etcdserver: not enough disk space to rewrite tables: " +
                                std::to_string((level_->merge_bytes() >> 20) + 1) +
