@@ -35,7 +35,7 @@ def three_nodes_are_installed() -> None:
 
 
 def they_are_used_and_watched() -> None:
-    for name in "kubectl.md", "monitoring.md", "load-balancer.md", "doctor.md", "upgrade.md":
+    for name in "kubectl.md", "monitoring.md", "load-balancer.md", "doctor.md", "troubleshooting.md", "upgrade.md":
         page(name).run()
 
 
