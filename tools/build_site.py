@@ -39,7 +39,9 @@ table { margin: 0; width: 100% }
 table td, table thead th { padding: 4px 10px; text-align: left; vertical-align: top }
 td:first-child, td:nth-child(2) { min-width: 7em }
 td code { display: inline-block }
-@media (max-width: 620px) { table { font-size: 85% } }
+@media (max-width: 620px) { table, pre { font-size: 85% } }
+/* A long message wraps as on a terminal. On a narrow screen, that would break up the tables in the output. */
+@media (min-width: 1080px) { pre > code.language-console { white-space: pre-wrap } }
 p code, li code { overflow-wrap: anywhere }
 /* The button would copy prompts and output too. */
 pre:has(.language-console) .buttons { display: none }
