@@ -512,6 +512,9 @@ base::Result<json::object> run_check(Scenario setup, Input input, const CheckOpt
                                      const Progress& progress) {
     json::array premises;
     TRY(Dump dump, prepare_cluster(std::move(input), &setup, &premises));
+    if (setup.baseline.lacks_coverage)
+        premises.emplace_back(
+            "The baseline has no coverage, and may lack findings of this release. Save it again.");
     const auto autoscaling = Autoscaling::of(dump);
     if (std::ranges::none_of(setup.nodes, &NodePool::adopts)) {
         setup.pools_of_unknown_size = autoscaling.unknown;

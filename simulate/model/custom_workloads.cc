@@ -17,6 +17,8 @@ bool describes_pods(const json::value& value) {
     if (!value.is_object()) return false;
     return std::ranges::any_of(value.get_object(), [](const json::key_value_pair& field) {
         const std::string key = field.key();
+        // Its size is in bits.
+        if (key == "privateKey") return false;
         return RE2::FullMatch(key, field.value().is_number() ? kCount : kTemplate) ||
                describes_pods(field.value());
     });

@@ -7,6 +7,7 @@
 
 #include "api/codec/json.h"
 #include "api/node_affinity.h"
+#include "api/selector.h"
 #include "hollow/hollow_objects.h"
 #include "kinds/kind.h"
 #include "scheduler/resources.h"
@@ -21,7 +22,7 @@ using api::core::PodSpec;
 constexpr const char* kOrigin = "the default cluster";
 constexpr const char* kInvented = "The manifests refer to these, so the cluster gets them";
 constexpr double kFewestNodesPerZone = 2;
-constexpr double kMostNodesPerZone = 10;
+constexpr double kMostNodesPerZone = 30;
 // Of each node.
 constexpr std::int64_t kMilliCpus = 32'000;
 constexpr std::int64_t kMemoryBytes = std::int64_t{256} << 30;
@@ -124,7 +125,7 @@ class PoolPlan {
     explicit PoolPlan(std::vector<std::string> zones) : zones_(std::move(zones)) {}
 
     // Adds the labels that the pod needs, unless it or an earlier one would then fit on no node.
-    bool take(const PodSpec& pod, std::int64_t replicas) {
+    bool take(const std::string& id, const PodSpec& pod, std::int64_t replicas) {
         api::Labels required;
         label_as_required(pod, &required);
         const auto keys = topology_keys(pod);
@@ -142,13 +143,22 @@ class PoolPlan {
         const auto pods = static_cast<double>(std::max<std::int64_t>(replicas, 1));
         filled_nodes_ += pods * share_of_node(pod);
         if (!std::ranges::all_of(keys, is_zone_label)) apart_nodes_ = std::max(apart_nodes_, pods);
+        const auto& avoids = pod.affinity().podantiaffinity();
+        for (const auto& term : avoids.requiredduringschedulingignoredduringexecution())
+            if (const auto selector = api::LabelSelector::from(term.labelselector());
+                selector && !is_zone_label(term.topologykey()))
+                apart_nodes_ = std::max(apart_nodes_, avoiding_[selector->to_string()] += pods);
+        if (replicas > 1 && std::ranges::none_of(keys, is_zone_label)) unspread_.push_back(id);
         return true;
     }
 
     NodePool pool(const std::string& name, Caveats* caveats) const {
-        // All pods fit into one zone, or else its size would spread them over several.
-        const double per_zone = std::clamp(std::ceil(std::max(filled_nodes_, apart_nodes_)),
-                                           kFewestNodesPerZone, kMostNodesPerZone);
+        // All pods fit into one zone, or else its size would spread them over several. DaemonSets
+        // and small pods may take so much of each node that only half as many large ones fit.
+        const double needed = std::ceil(std::max(2 * filled_nodes_, apart_nodes_));
+        const double per_zone = std::clamp(needed, kFewestNodesPerZone, kMostNodesPerZone);
+        for (const std::string& id : unspread_)
+            if (needed > per_zone) caveats->doubt(Doubt::kNodes, id, id);
         NodePool out{.origin = kOrigin,
                      .name = name,
                      .count = zones_.size() * static_cast<std::size_t>(per_zone),
@@ -195,8 +205,10 @@ class PoolPlan {
     std::vector<std::string> zones_;
     api::Labels labels_ = usual_labels();
     std::vector<PodSpec> pods_;
-    double filled_nodes_ = 0;  // by the requests of all pods
-    double apart_nodes_ = 0;   // for the largest workload whose pods avoid each other's nodes
+    double filled_nodes_ = 0;                 // by the requests of all pods
+    double apart_nodes_ = 0;                  // for the most pods that avoid each other's nodes
+    std::map<std::string, double> avoiding_;  // pods, by the selector of their anti-affinity
+    std::vector<std::string> unspread_;       // replicated workloads without a rule for zones
 };
 
 json::object class_of_kind(const std::string& kind, const std::string& name) {
@@ -232,7 +244,7 @@ base::Result<std::vector<NodePool>> make_default_cluster(Input* input) {
         const auto pod = pod_spec_of(object);
         if (!pod) continue;
         const auto takes = [&](PoolPlan& plan) {
-            return plan.take(*pod, integer_at(object.value, "/spec/replicas"));
+            return plan.take(object.id(), *pod, integer_at(object.value, "/spec/replicas"));
         };
         if (PoolPlan more = empty; std::ranges::none_of(plans, takes) && takes(more))
             plans.push_back(std::move(more));

@@ -44,6 +44,19 @@ bool serves_only_metrics(const Service& service, const PodGroup& group) {
            (!ports.empty() && std::ranges::all_of(ports, is_metrics));
 }
 
+// A pod that has none of a Service's target ports gets no traffic from it.
+bool has_target_port(const Pod& pod, const Service& service) {
+    std::set<std::string> names{""};  // of a number
+    for (const auto* containers : {&pod.spec().initcontainers(), &pod.spec().containers()})
+        for (const auto& container : *containers)
+            for (const auto& port : container.ports())
+                names.insert(port.name());
+    return service.spec().clusterip() == "None" ||
+           std::ranges::any_of(service.spec().ports(), [&](const auto& port) {
+               return names.contains(port.targetport().strval());
+           });
+}
+
 bool runs_one_program(const std::vector<PodPtr>& pods) {
     std::set<std::string> images;
     for (const PodPtr& pod : pods)
@@ -133,7 +146,14 @@ class GroupFinder {
             if (selector.matches(pod.metadata().labels()) && is_member(pod))
                 pods.push_back(api::as<Pod>(objects_.known(pod)));
         });
+        const auto selected = pods.size();
+        // A dump may have been stripped of its ports.
+        if (const auto* service = dynamic_cast<const Service*>(&object);
+            service != nullptr && dump_.manifests.contains(id_of(object)))
+            std::erase_if(pods,
+                          [&](const PodPtr& pod) { return !has_target_port(*pod, *service); });
         PodGroup out = group_of(id_of(object), std::move(pods));
+        out.lacks_port = selected > 0 && out.pods.empty();
         out.selector = selector;
         // Any other label that tells replicas apart is a role, which moves in a failover.
         const auto is_identity = [](const api::LabelRequirement& rule) {

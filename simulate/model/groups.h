@@ -33,6 +33,7 @@ struct PodGroup {
     std::optional<Doubt> doubt;  // that its floor or its members rest on
     bool is_partial = false;     // it has only some pods of a workload
     bool is_shared = false;      // several workloads stand in for each other
+    bool lacks_port = false;     // a Service whose selector matches pods, but not its targetPort
 };
 
 struct PodGroups {

@@ -92,7 +92,7 @@ class View {
         for (const Doubt doubt : doubts(cause))
             if (!setup_.assumed.contains(doubt)) out.doubt = doubt;
         if (out.doubt) out.level = Level::kInconclusive;
-        out.is_known = setup_.baseline.has(out);
+        out.is_known = setup_.baseline.has(out, incident_.trial);
         return out;
     }
 
@@ -120,7 +120,8 @@ class View {
             if (incident_.is_of_platform && base_.effect != Effect::kDns &&
                 (recovers || incident_.doubts.contains(Doubt::kOperators)))
                 return "singleton of the platform";
-            if (recovers && !has_clients) return "singleton without clients";
+            if (recovers && !has_clients && !setup_.baseline.kept_up(base_.workload))
+                return "singleton without clients";
         }
         // Replicas may wait for their failed zone, but not for room.
         if ((!recovers && incident_.is_short) || breach_ == nullptr || breach_->fewest == 0)

@@ -10,7 +10,8 @@ namespace simulate {
 // What a run has done to one workload.
 struct Incident {
     std::string workload;
-    PodPtr pod;  // one of them; may be null
+    std::string trial;  // as for Baseline::has()
+    PodPtr pod;         // one of them; may be null
     Floors::Records groups;
     std::set<Cause> losses;  // why it lost its last pod
     std::set<Cause> waits;   // why pods were not replaced, or not evicted

@@ -17,14 +17,16 @@ Coverage::Coverage(const Mirror& mirror, const Health& health, const PodGroups& 
     std::erase_if(gaps_, is_outside);
     // A dump shows what is broken in the cluster. A manifest may only lack something here.
     for (const auto& [id, reason] : gaps_)
-        if ((reason == Reason::kNeverServed || reason == Reason::kNoPods) &&
+        if ((reason == Reason::kNeverServed || reason == Reason::kNoPods ||
+             reason == Reason::kNoPort) &&
             dump.manifests.contains(id))
             caveats_.doubt(Doubt::kCoverage, id);
     compare_with_baseline(dump, setup);
 }
 
 const char* Coverage::text_of(Reason reason) {
-    constexpr const char* kTexts[] = {"no pod is ready", "selects no pod", "scaled to zero",
+    constexpr const char* kTexts[] = {"no pod is ready",           "selects no pod",
+                                      "no pod has its targetPort", "scaled to zero",
                                       "its operator does not run", "ignored by an objective"};
     return kTexts[static_cast<int>(reason)];
 }
@@ -48,7 +50,9 @@ void Coverage::survey(const Mirror& mirror, const Health& health, const PodGroup
             if (id.starts_with("DaemonSet ") && !gaps_.contains(id)) judged_[id];
     for (const PodGroup& service : groups.services) {
         if (std::ranges::none_of(service.pods, serves)) {
-            gaps_[service.name] = service.pods.empty() ? Reason::kNoPods : Reason::kNeverServed;
+            gaps_[service.name] = service.lacks_port     ? Reason::kNoPort
+                                  : service.pods.empty() ? Reason::kNoPods
+                                                         : Reason::kNeverServed;
             continue;
         }
         judged_[service.name];

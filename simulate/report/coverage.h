@@ -27,7 +27,7 @@ class Coverage {
     json::object to_json() const;
 
   private:
-    enum class Reason { kNeverServed, kNoPods, kScaledToZero, kCustom, kIgnored };
+    enum class Reason { kNeverServed, kNoPods, kNoPort, kScaledToZero, kCustom, kIgnored };
     static const char* text_of(Reason reason);
 
     void survey(const Mirror& mirror, const Health& health, const PodGroups& groups,

@@ -264,11 +264,15 @@ std::vector<Finding> Diagnosis::report(json::object* run) {
         ids.insert(id);
     std::vector<Finding> out;
     std::set<std::string> affected;
-    for (const std::string& id : ids)
-        for (Finding& finding : assess(incident_of(id), setup_)) {
+    for (const std::string& id : ids) {
+        Incident incident = incident_of(id);
+        if (setup_.placement == "worst" && !dump_.has_pods)
+            incident.trial = run->at("name").as_string();
+        for (Finding& finding : assess(incident, setup_)) {
             if (finding.counts() && !finding.doubt && id != kControlPlaneId) affected.insert(id);
             out.push_back(std::move(finding));
         }
+    }
     std::ranges::stable_sort(out, {}, &Finding::rank);
     (*run)["causes"] = causes_json(out);
     auto& needed = (*run)["nodesNeeded"].emplace_array();

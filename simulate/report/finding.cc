@@ -5,6 +5,7 @@
 
 #include "api/codec/json.h"
 #include "base/file.h"
+#include "simulate/input/input.h"
 
 namespace simulate {
 namespace {
@@ -60,6 +61,20 @@ Doubt doubt_named(const json::value& name) {
 // The scheduler may choose any of these for the same manifests.
 Cause ignoring_placement(Cause cause) {
     return cause == Cause::kOneNode ? Cause::kOneZone : cause;
+}
+
+// "pool", "zone" or "node".
+std::string kind_of_trial(const std::string& name) {
+    return name.substr(0, name.find(' '));
+}
+
+// Whether `finding` is what remains of `old` after replicas were added. A single replica without
+// clients is only a note.
+bool improves_on(const Finding& old, const Finding& finding) {
+    return old.cause == Cause::kOneReplica &&
+           (ignoring_placement(finding.cause) == Cause::kOneZone ||
+            finding.cause == Cause::kNoPdb) &&
+           (old.level <= finding.level || finding.effect == Effect::kOther);
 }
 
 }  // namespace
@@ -129,14 +144,22 @@ base::Result<Baseline> Baseline::read(const std::string& file) {
     Baseline out;
     try {
         for (const auto& run : report.at("runs").as_array())
-            for (const Finding& finding : findings_in(run.at("causes")))
-                out.findings.emplace(finding.workload, finding);
+            for (const Finding& finding : findings_in(run.at("causes"))) {
+                const bool is_worst = text_at(run, "/scenario/placement") == "worst";
+                out.findings.emplace(finding.workload,
+                                     Entry{finding, is_worst ? text_at(run, "/name") : ""});
+                // A drain has already taken it down, so a slow start would be no worse.
+                if (finding.cause == Cause::kOneReplica || finding.cause == Cause::kNoPdb)
+                    out.doubts.emplace(Doubt::kTiming, finding.workload);
+            }
         for (const auto& row : report.at("check").at("leftOut").as_array())
             if (const auto* assumption = row.as_object().if_contains("assumption"))
                 for (const auto& name : row.at("names").as_array())
                     out.doubts.emplace(doubt_named(*assumption), name.as_string());
         boost::system::error_code ec;
-        if (const auto* judged = report.find_pointer("/check/coverage/judged", ec))
+        const auto* judged = report.find_pointer("/check/coverage/judged", ec);
+        out.lacks_coverage = judged == nullptr;
+        if (judged != nullptr)
             for (const auto& row : judged->as_array()) {
                 auto& services = out.judged[std::string(row.at("name").as_string())];
                 for (const auto& name : row.at("services").as_array())
@@ -148,15 +171,27 @@ base::Result<Baseline> Baseline::read(const std::string& file) {
     return out;
 }
 
-bool Baseline::has(const Finding& finding) const {
+bool Baseline::has(const Finding& finding, const std::string& trial) const {
     const auto [first, last] = findings.equal_range(finding.workload);
     return std::any_of(first, last, [&](const auto& entry) {
-        const Finding& old = entry.second;
-        return ignoring_placement(old.cause) == ignoring_placement(finding.cause) &&
-               old.level <= finding.level && (finding.recovers || !old.recovers) &&
+        const auto& [old, old_trial] = entry.second;
+        // In the worst placement, it is no chance whether a node suffices for an outage.
+        if (finding.down_seconds > 0 && !trial.empty() && !old_trial.empty() &&
+            kind_of_trial(trial) != kind_of_trial(old_trial))
+            return false;
+        const bool is_same = ignoring_placement(old.cause) == ignoring_placement(finding.cause) &&
+                             old.level <= finding.level;
+        return (is_same || improves_on(old, finding)) && (finding.recovers || !old.recovers) &&
                (old.blocks_drain || !finding.blocks_drain) &&
                (old.down_seconds > 0 || finding.down_seconds == 0);
     });
+}
+
+bool Baseline::kept_up(const std::string& workload) const {
+    const auto [first, last] = findings.equal_range(workload);
+    return judged.contains(workload) && std::none_of(first, last, [](const auto& entry) {
+               return entry.second.finding.down_seconds > 0;
+           });
 }
 
 }  // namespace simulate

@@ -89,12 +89,20 @@ using Judged = std::map<std::string, std::set<std::string>>;
 struct Baseline {
     // From the output of `check -o json`. Errors name the file. Blocking.
     static base::Result<Baseline> read(const std::string& file);
-    // Whether it has that workload with that cause, and no milder.
-    bool has(const Finding& finding) const;
+    // Whether it has that workload with that cause, and no milder. `trial` is the name of the
+    // finding's trial if that began in the worst placement, and otherwise "".
+    bool has(const Finding& finding, const std::string& trial) const;
+    // Whether it has judged that workload, and no trial has taken it below a floor.
+    bool kept_up(const std::string& workload) const;
 
-    std::multimap<std::string, Finding> findings;  // by workload
+    struct Entry {
+        Finding finding;
+        std::string trial;  // as for has()
+    };
+    std::multimap<std::string, Entry> findings;  // by workload
     std::set<std::pair<Doubt, std::string>> doubts;
-    Judged judged;  // empty if an earlier release has written it
+    Judged judged;
+    bool lacks_coverage = false;  // an earlier release has written it
 };
 
 }  // namespace simulate

@@ -55,10 +55,19 @@ def sound(name: str, replicas: int = 3, kind: str = "Deployment", image: str = "
     return [owner, front(name), pdb(name, maxUnavailable=1)]
 
 
+def on_own_nodes(app: str) -> dict:
+    term = {"topologyKey": "kubernetes.io/hostname", "labelSelector": {"matchLabels": {"app": app}}}
+    return {"affinity": {"podAntiAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": [term]}}}
+
+
+def weak(name: str, replicas: int, **pod: object) -> list:
+    return [workload(name, replicas, **pod), front(name), pdb(name, maxUnavailable=1)]
+
+
 def no_baseline_excuses_what_was_not_judged() -> None:
     absent = [{"name": "v", "persistentVolumeClaim": {"claimName": "absent"}}]
     database = manifest("postgresql.cnpg.io/v1", "Cluster", "db", spec={"instances": 3})
-    certificate = manifest("cert-manager.io/v1", "Certificate", "tls", spec={"privateKey": {"algorithm": "RSA"}})
+    certificate = manifest("cert-manager.io/v1", "Certificate", "tls", spec={"privateKey": {"size": 256}})
     chart = [*sound("web"), workload("stuck", 2, volumes=absent), front("orphan"), database, certificate]
     baseline = baseline_of(chart, 3)
     report = check(chart, baseline, code=3)
@@ -83,7 +92,42 @@ def lost_coverage_is_reported() -> None:
     check(api, baseline, "--assume=removed", code=0)
     earlier = json.loads((HERE / "baseline.json").read_text())
     del earlier["check"]["coverage"]["judged"]
-    check(api, "--baseline", write("earlier.json", earlier), code=0)
+    report = check(api, "--baseline", write("earlier.json", earlier), code=0)
+    contains(report["premises"][-1], "The baseline has no coverage")
+
+
+def a_weak_workload_may_improve_but_not_get_worse() -> None:
+    def chart(replicas: int, rule: dict, workers: int) -> list:
+        out = [*weak("web", 3, **rule), workload("worker", workers, **spread("worker")), sound("worker")[2]]
+        out += [*weak("api", replicas)[:2], *weak("hook", replicas, **on_own_nodes("hook"))[:2]]
+        return [*out, workload("cron", replicas)]
+
+    baseline = baseline_of(chart(1, on_own_nodes("web"), 3), 1)
+    check(chart(2, on_own_nodes("web"), 3), baseline, code=0)
+    worse = {("one-node", "Deployment web", None), ("one-replica", "Deployment worker", None)}
+    equal(findings(check(chart(1, {}, 1), baseline, code=1)), worse)
+
+
+def a_service_needs_its_named_port() -> None:
+    web = sound("web")
+    web[1]["spec"]["ports"][0]["targetPort"] = "http"
+    equal(gaps(check(web, code=3)), {"Service web": "no pod has its targetPort"})
+    web[0]["spec"]["template"]["spec"]["containers"][0]["ports"] = [{"name": "http", "containerPort": 80}]
+    check(web, code=0)
+
+
+def the_size_of_the_default_cluster_spreads_no_pods() -> None:
+    members = [workload(name, 1, **on_own_nodes("trio")) for name in "xyz"]
+    for one in members:
+        one["spec"]["template"]["metadata"]["labels"] |= {"app": "trio", "member": one["metadata"]["name"]}
+        one["spec"]["selector"]["matchLabels"] = one["spec"]["template"]["metadata"]["labels"]
+    check([*members, front("trio"), pdb("trio", minAvailable=1)], code=1)
+    large, agent = workload("large", 4), workload("agent", 1, "DaemonSet")
+    large["spec"]["template"]["spec"]["containers"][0]["resources"]["requests"]["cpu"] = "16"
+    del agent["spec"]["replicas"]
+    check([large, agent, pdb("large", minAvailable=1)], code=1)
+    for replicas, code in (11, 1), (31, 3):
+        check([workload("web", replicas, **on_own_nodes("web")), pdb("web", minAvailable=1)], code=code)
 
 
 def the_default_cluster_has_what_manifests_refer_to() -> None:
@@ -178,6 +222,9 @@ main(
     [
         no_baseline_excuses_what_was_not_judged,
         lost_coverage_is_reported,
+        a_weak_workload_may_improve_but_not_get_worse,
+        a_service_needs_its_named_port,
+        the_size_of_the_default_cluster_spreads_no_pods,
         the_default_cluster_has_what_manifests_refer_to,
         a_cure_is_verified_in_the_worst_placement,
         a_guess_gives_no_certain_verdict,

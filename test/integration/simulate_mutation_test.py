@@ -36,6 +36,7 @@ class App:
     rule_selects: str | None = None
     max_skew: int = 1
     service_selects: str | None = None
+    target_port: int | str = 80
     budget: dict | None = dataclasses.field(default_factory=lambda: {"maxUnavailable": 1})
     node_labels: dict = dataclasses.field(default_factory=dict)
     uses_node_affinity: bool = False
@@ -75,7 +76,8 @@ class App:
             owner["spec"]["volumeClaimTemplates"] = [{"metadata": {"name": "data"}, "spec": claim}]
         out = [owner] * self.has_workload + self.others
         if self.has_service:
-            spec = {"selector": {"app": self.service_selects or self.name}, "ports": [{"port": 80}]}
+            ports = [{"port": 80, "targetPort": self.target_port}]
+            spec = {"selector": {"app": self.service_selects or self.name}, "ports": ports}
             out.append(manifest("v1", "Service", self.name, spec=spec))
         if self.budget:
             out.append(pdb(self.name, **self.budget))
@@ -111,6 +113,7 @@ HARMFUL: dict[str, Change] = {
     "a large skew": lambda app: {"rule": "spread", "max_skew": 2 if app.is_ensemble else app.replicas},
     "a pinned zone": lambda app: {"node_labels": app.node_labels | {ZONE: "eu-west-1a"}},
     "a Service for other pods": lambda app: {"service_selects": "other"},
+    "a Service for another port": lambda app: {"target_port": "other"},
     "no workload": lambda app: {"has_workload": False},
     "no workload and no Service": lambda app: {"has_workload": False, "has_service": False},
     "pods that fit on no node": lambda app: {"container": requests("500")},
