@@ -144,7 +144,16 @@ void Node::flush(Done<pb::ResponseHeader> done) {
 
 void Node::defragment(Done<pb::DefragmentResponse> done) {
     defragmenting_.push_back(std::move(done));
-    if (defragmenting_.size() == 1) defragment_slice({});
+    if (defragmenting_.size() > 1) return;
+    // Neither wait below could end, and a member is defragmented even without a quorum.
+    if (lacks_leader() || machine_.free_bytes() < machine_.database().room_to_merge())
+        return defragment_slice({});
+    // What an earlier compaction has discarded must be gone, even if another member served it.
+    after_read_index([this, alive = alive_](base::Status) {
+        if (!*alive) return;
+        after_scrub_.emplace_back([this] { defragment_slice({}); });
+        scrub();
+    });
 }
 
 void Node::defragment_slice(const std::string& begin) {

@@ -363,6 +363,9 @@ RunbookPage full_disk(const RunbookFacts& facts) {
     page.steps = {{kAffected, fmt::format("du -sh {}/*", shell_word(facts.state)), facts.state,
                    "Delete files that are no longer needed, such as old snapshots and the "
                    "data-TIME directories of a recovery."},
+                  {kAffected, "coxctl compact REVISION", "compacted revision",
+                   "If the datastore itself is too large, first delete objects that you do not "
+                   "need. This discards the history before REVISION, which coxctl status shows."},
                   {kAffected, "coxctl defrag", "defragmented=true",
                    "This releases the space of deleted data."},
                   {kAffected, "coxctl alarm disarm", "",

@@ -318,7 +318,7 @@ def a_disk_is_full():
     look, *others = page(d, "full-disk")
     follow([look], {"the affected node": [d]})
     old.unlink()
-    follow(others, {"the affected node": [d]})
+    follow(others, {"the affected node": [d]}, REVISION=json.loads(b.coxctl("get", "none", "-w", "json"))["header"]["revision"])
     contains(b.kubectl("create", "configmap", "there-is-room"), "created")
     equal(set(written) - set(b.coxctl("get", "--prefix", "small/", "--keys-only").split()), set(), "what is missing")
 

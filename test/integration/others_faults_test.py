@@ -118,6 +118,15 @@ def leader():
     return next(m for m in cluster.status()["members"] if m["leader"])
 
 
+def a_defragmentation_frees_what_another_member_has_just_compacted():
+    endpoints = "--endpoints", ",".join(m["client"] for m in cluster.status()["members"])
+    run(COXCTL, "bench", "put", *endpoints, "--operations", "20000", "--clients", "100")
+    status = lambda: json.loads(run("etcdctl", *endpoints, "endpoint", "status", "-w", "json", env=ETCDCTL))
+    run(COXCTL, "compact", max(row["Status"]["header"]["revision"] for row in status()), *endpoints)
+    run(COXCTL, "defrag", *endpoints)
+    equal([size for row in status() if (size := row["Status"]["dbSize"]) > 1 << 20], [])
+
+
 def terms():
     out = run("etcdctl", "--endpoints", ",".join(m["client"] for m in cluster.status()["members"]), "endpoint", "status", "-w", "json", env=ETCDCTL)
     return {row["Status"]["raftTerm"] for row in json.loads(out)}
@@ -206,5 +215,6 @@ def a_watch_loses_nothing_though_an_etcd_says_it_is_further():
         etcd.kill()
 
 
-main([updates_without_end_take_no_memory, defragmentation_stops_nobody, at_the_quotas_edge_what_is_refused_is_not_done, heartbeats_are_in_time_under_load,
+main([updates_without_end_take_no_memory, defragmentation_stops_nobody, at_the_quotas_edge_what_is_refused_is_not_done,
+      a_defragmentation_frees_what_another_member_has_just_compacted, heartbeats_are_in_time_under_load,
       a_paused_holder_of_a_lock_cannot_write_late, a_promotion_outlives_every_process, a_watch_loses_nothing_though_an_etcd_says_it_is_further])

@@ -155,6 +155,8 @@ class Operator:
     def follow_the_other_pages(self) -> None:
         first, last = self.voters[0], self.voters[-1]
         self.save(first)
+        status = json.loads(first.coxctl("status", "-o", "json"))
+        self.placeholders["REVISION"] = str(status["members"][0]["revision"])
         for page in "full-disk", "ended-certificates", "leaked-kubeconfig", "old-ca", "worker-credentials", "damage":
             self.follow(page, {AFFECTED: [last]})
         last.start_again()  # without a quorum of other voters, the page stops it
