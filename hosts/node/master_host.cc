@@ -387,6 +387,7 @@ base::Status MasterHost::remove() const {
             fs::remove(file, ec);
     fs::remove(daemon().log(), ec);
     fs::remove(options_.state + "/pid", ec);
+    fs::remove(files_.path(kJoining), ec);  // discard() keeps it for the next attempt
     return discard(options_.directory, options_.state);
 }
 

@@ -202,7 +202,10 @@ base::Status join_worker(WorkerConfig config, const JoinOptions& options) {
                              : fetch_profile(api);
     if (!cluster)
         return base::invalid_argument(
-            "--token: " + cluster.error().message +
+            "--token: " +
+            (cluster.error().code == base::Code::kUnauthenticated
+                 ? "it has expired, or the cluster does not know it"
+                 : cluster.error().message) +
             "; run coxctl token create --worker on a control-plane node to get a new one");
     if (has_worker(config.host_directory)) return replace_credentials(api, options.dry_run);
     config.address = options.host.address;

@@ -77,6 +77,17 @@ def a_node_whose_member_is_removed_leaves_without_force() -> None:
     equal(c.dir.exists(), False)
 
 
+def a_join_that_is_given_up_leaves_no_key() -> None:
+    a.coxctl("put", LOCK, "coxctl upgrade")
+    process = c.in_background(*a.coxctl("token", "create").split()[1:], *c.where)
+    eventually("it has its files", (c.dir / "admin.kubeconfig").exists, 60)
+    process.kill()
+    process.wait()
+    a.coxctl("del", LOCK)
+    c.coxctl("leave", "--force")
+    equal(list(c.dir.glob("*")), [])
+
+
 def a_killed_restore_never_starts_an_empty_cluster() -> None:
     a.kubectl("create", "configmap", "kept")
     a.coxctl("snapshot", "save", ROOT / "backup.db")
@@ -96,6 +107,7 @@ main(
         doctor_names_a_join_that_was_killed_before_its_start,
         a_change_of_members_has_a_dry_run_and_takes_the_lock,
         a_node_whose_member_is_removed_leaves_without_force,
+        a_join_that_is_given_up_leaves_no_key,
         a_killed_restore_never_starts_an_empty_cluster,
     ]
 )

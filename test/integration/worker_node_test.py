@@ -120,6 +120,7 @@ def a_workers_token_has_only_a_nodes_permissions() -> None:
     contains(kubectl(*with_token, "get", "secrets", check=False)[1], "forbidden")
     contains(first.kubectl("--as=system:node:a", "--as-group=system:nodes", "get", "pods", check=False)[1], "forbidden")
     contains(refused(second, *line[:-1]), "token")
+    contains(refused(second, *line[:3], "abcdef." + "0" * 16, *line[4:]), "it has expired")
     contains(refused(second, *line, "--name=A"), "kubectl delete node a")
     contains(refused(second, *join_line(printed[0], "--worker"), "--name=a"), "kubectl delete node a")
     equal(first.coxctl("status").count("\n"), 1)
