@@ -84,7 +84,7 @@ void fill(Message* m, int depth) {
     for (const auto& f : info) {
         const std::string text = f.type == FieldDescriptor::TYPE_BYTES
                                      ? std::string("\x00\xff\"bytes", 8)
-                                     : "<" + f.field->name() + "> \"é\\\n";
+                                     : "<" + std::string(f.field->name()) + "> \"é\\\n";
         if (f.message != nullptr && depth == 0) continue;
         if (f.map) {
             for (const char* key : {"b", "a.b/c"}) {

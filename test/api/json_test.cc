@@ -39,7 +39,7 @@ TEST(Json, EveryMessageComesBackAsItWas) {
         auto message = make(d);
         fill(message.get());
         ASSERT_TRUE(api::canonicalize(message.get()).has_value());
-        const std::string text = api::to_json(*message, {"group/v1", d->name()});
+        const std::string text = api::to_json(*message, {"group/v1", std::string(d->name())});
         boost::system::error_code ec;
         boost::json::parse_options options;
         options.max_depth = 512;
@@ -54,7 +54,7 @@ TEST(Json, EveryMessageComesBackAsItWas) {
         EXPECT_TRUE(problems.empty()) << problems[0];
         EXPECT_EQ(difference(*message, *back), "");
         if (api::codec::type_info(d).type_meta) {
-            EXPECT_EQ(type, (api::TypeMeta{"group/v1", d->name()}));
+            EXPECT_EQ(type, (api::TypeMeta{"group/v1", std::string(d->name())}));
         }
         // An empty one, too: what is always written is read as unset again.
         auto empty = make(d);

@@ -11,8 +11,8 @@ namespace api_test {
 namespace {
 
 std::string type_text(const FieldDescriptor* f) {
-    if (f->message_type() != nullptr) return "." + f->message_type()->full_name();
-    return f->type_name();
+    if (f->message_type() != nullptr) return "." + std::string(f->message_type()->full_name());
+    return std::string(f->type_name());
 }
 
 TEST(ProtoTable, EveryFieldIsAsTheFactsSay) {
@@ -48,7 +48,7 @@ TEST(ProtoTable, NoMessageHasFieldsThatTheFactsDoNotHave) {
     const auto messages = all_messages();
     EXPECT_GT(messages.size(), 600U);
     for (const auto* d : messages)
-        EXPECT_EQ(d->field_count(), counts[d->full_name()]) << d->full_name();
+        EXPECT_EQ(d->field_count(), counts[std::string(d->full_name())]) << d->full_name();
     for (const auto& [name, count] : counts)
         EXPECT_NE(google::protobuf::DescriptorPool::generated_pool()->FindMessageTypeByName(name),
                   nullptr)

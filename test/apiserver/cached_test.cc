@@ -44,7 +44,9 @@ TEST(CachedBytes, AgreeWithTheDecodedObjectUnderRandomDamage) {
     const std::string original(
         api::decode_envelope(api::encode_envelope({"v1", "Pod"}, pod)).value().raw);
     std::mt19937 random(1);  // NOLINT(cert-msc32-c,cert-msc51-cpp): seeded
+#if GOOGLE_PROTOBUF_VERSION < 4022000
     const google::protobuf::LogSilencer invalid_utf8;
+#endif
     int damaged_in_place = 0;
     for (int round = 0; round < 3000; ++round) {
         std::string raw = original;

@@ -27,7 +27,7 @@ std::string only_family(const base::Registry& registry) {
     google::protobuf::TextFormat::Printer printer;
     printer.SetSingleLineMode(true);
     std::string out;
-    printer.PrintUnknownFieldsToString(family, &out);
+    EXPECT_TRUE(printer.PrintUnknownFieldsToString(family, &out));
     return out;
 }
 

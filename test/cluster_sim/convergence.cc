@@ -36,7 +36,7 @@ class Audit {
     template <class T, class... Rest>
     void check_all() {
         for (const auto& object : state_.all<T>()) {
-            subject_ = T::descriptor()->name() + " " + api::key_of(*object);
+            subject_ = std::string(T::descriptor()->name()) + " " + api::key_of(*object);
             if (!api::is_deleting(*object)) check(*object);
         }
         if constexpr (sizeof...(Rest) > 0) check_all<Rest...>();

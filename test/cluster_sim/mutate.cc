@@ -24,7 +24,7 @@ std::string random_value(const Field& field, base::Random* random) {
     static const std::set<std::string> kPodCounts = {
         "replicas",    "maxReplicas", "completions",         "backoffLimit",
         "parallelism", "minReplicas", "backoffLimitPerIndex"};
-    if (kPodCounts.contains(field.name())) return any_of({"0", "1", "5"}, random);
+    if (kPodCounts.contains(std::string(field.name()))) return any_of({"0", "1", "5"}, random);
     switch (field.cpp_type()) {
         case Field::CPPTYPE_BOOL:
             return any_of({"true", "false"}, random);
@@ -52,7 +52,7 @@ std::string mutate_message(api::Message* message, int depth, base::Random* rando
 std::string set_field(api::Message* message, const Field* field, int depth, base::Random* random) {
     if (const auto value = random_value(*field, random); !value.empty()) {
         CHECK(google::protobuf::TextFormat::ParseFieldValueFromString(value, field, message));
-        return field->name() + " = " + value;
+        return std::string(field->name()) + " = " + value;
     }
     const auto* reflection = message->GetReflection();
     // The order of a map's entries does not follow from the seed, so maps only grow.
@@ -68,7 +68,7 @@ std::string set_field(api::Message* message, const Field* field, int depth, base
                 field->is_map() || other->name() == "name" ||
                 other->options().GetExtension(coxswain::api::field).required())
                 set_field(inner, other, depth + 1, random);
-    return field->name() + "." + mutate_message(inner, depth + 1, random);
+    return std::string(field->name()) + "." + mutate_message(inner, depth + 1, random);
 }
 
 std::string mutate_message(api::Message* message, int depth, base::Random* random) {
@@ -81,7 +81,7 @@ std::string mutate_message(api::Message* message, int depth, base::Random* rando
     const auto* field = fields[random->below(fields.size())];
     if (depth == 0 || random->chance(9, 10)) return set_field(message, field, depth, random);
     message->GetReflection()->ClearField(message, field);
-    return field->name() + " = null";
+    return std::string(field->name()) + " = null";
 }
 
 }  // namespace

@@ -299,7 +299,7 @@ TEST(Compare, SaysTheSameOfMessagesAsOfTheirJson) {
     const auto expect_same = [](const Message& before, const Message& after) {
         const Difference found = compare(before, after);
         const Difference whole = compare(before, after, apply::type_of(before.GetDescriptor()));
-        const std::string& name = before.GetDescriptor()->full_name();
+        const std::string name(before.GetDescriptor()->full_name());
         EXPECT_EQ(found.added.to_json(), whole.added.to_json()) << name;
         EXPECT_EQ(found.modified.to_json(), whole.modified.to_json()) << name;
         EXPECT_EQ(found.removed.difference(never_owned()).to_json(),

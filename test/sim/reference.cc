@@ -196,7 +196,7 @@ Reference::Answer Reference::txn(const pb::TxnRequest& r) {
             *response->mutable_response_delete_range() = erase(op.request_delete_range());
         if (op.has_request_range()) {
             const Answer read = range(op.request_range(), visible(), compacted_);
-            response->mutable_response_range()->ParseFromString(read.bytes);
+            (void)response->mutable_response_range()->ParseFromString(read.bytes);
         }
     }
     const std::int64_t revision = visible();
