@@ -3,7 +3,7 @@
 In a block, `HOST# ` or `HOST$ ` starts a command on that host, and `$ ` one on this machine. The lines up to the next
 command are its output on a terminal, in which `...` stands for lines that the page leaves out. A command must succeed,
 unless its comment says `exits with N` or `Ctrl-C`. Any other block whose first line is `# PATH` is a file, which is
-written on the host of the next command.
+written on the host of the next command. In output, `~` stands for the home directory.
 
 With COXSWAIN_RECORD=1, output that is missing or differs is written to the page instead of failing the test.
 """
@@ -24,8 +24,12 @@ from harness.namespaces import NamespaceHost
 
 PROMPT = re.compile(r"(?:([a-z]+\d*)[#$]|\$) (.*)")
 # These change nothing, so they are repeated until the cluster has caught up.
-READS = re.compile(r"coxctl (doctor|status|standby status|explain)|kubectl (get|auth|logs|exec)|curl |grep |tail ")
+READS = re.compile(
+    r"coxctl (doctor|top|status|standby status|explain)|kubectl (--kubeconfig \S+ )?(get|auth|logs|exec)"
+    r"|curl |grep |tail "
+)
 ABBREVIATIONS = {r"--token \S+": "--token TOKEN", r"sha256:[0-9a-f]{64}": "sha256:HASH"}
+ERASE_LINE = "\x1b[K"
 IS_RECORDING = os.environ.get("COXSWAIN_RECORD") == "1"
 
 
@@ -93,7 +97,7 @@ class Shell:
         ]
         terminal = ["script", "-qec", f"set -o pipefail\n{self.exports}{command}", os.devnull]
         done = subprocess.run(self.inside(login + terminal), input=b"", capture_output=True, timeout=400, check=False)
-        lines = (done.stdout + done.stderr).decode().rstrip().split("\n")
+        lines = (done.stdout + done.stderr).decode().replace(ERASE_LINE, "").rstrip().split("\n")
         # After a carriage return, as in a progress display, a line is written over.
         lines = [line.rstrip().rpartition("\r")[2] for line in lines]
         return done.returncode, [] if lines == [""] else lines
@@ -132,6 +136,7 @@ def _execute(step: Step) -> tuple[int, list[str]]:
         command = _printed[command]
     code, lines = shell.run(command)
     for number, line in enumerate(lines):
+        lines[number] = line.replace(str(shell.home), "~")
         for pattern, short in ABBREVIATIONS.items():
             lines[number] = re.sub(pattern, short, lines[number])
         if "--token TOKEN" in lines[number]:
@@ -193,12 +198,18 @@ class Page:
             if (code == expected and (is_new or step.is_shown(printed))) or time.monotonic() > deadline:
                 break
             time.sleep(1)
+        if code != expected:
+            raise Failure("\n".join([f"{self.path}:{step.lines.start}: {step.command} exits with {code}", *printed]))
+        self.compare(step, printed)
+
+    def compare(self, step: Step, printed: list[str]) -> None:
+        """Also for a test that runs the step's command in its own way."""
         step.has_run = True
-        if code == expected and step.is_shown(printed):
+        if step.is_shown(printed):
             return
-        if code != expected or not IS_RECORDING:
+        if not IS_RECORDING:
             raise Failure(
-                f"{self.path}:{step.lines.start}: {step.command} exits with {code}, and prints this. "
+                f"{self.path}:{step.lines.start}: {step.command} prints this. "
                 f"Missing: {missing_lines(step.shown, printed)}\n" + "\n".join(printed)
             )
         step.shown = printed
