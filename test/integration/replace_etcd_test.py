@@ -8,14 +8,17 @@ import json
 import re
 import shutil
 import sys
+from collections.abc import Callable
 
-from harness import COXCTL, COXSWAIN, SOURCE, Missing, contains, equal, eventually, main, require, run
+from harness import COXCTL, COXSWAIN, Missing, contains, equal, eventually, main, require, run
 from harness.machine_copy import Machine, root
+from harness.manual import no_command_was_left_out, page
 
-PAGE = (SOURCE / "docs/replace-etcd.md").read_text()
-PAUSE, STOP_PATRONI, SAVE, STOP, SWITCH, START_PATRONI, RESUME, SWITCH_BACK = re.findall(
-    r"^```sh\n(.*?)^```$", PAGE, re.S | re.M
+PAGE = page("replace-etcd.md")
+PAUSE, STOP_PATRONI, STOP, START_PATRONI, RESUME, SWITCH_BACK = re.findall(
+    r"^```sh\n(.*?)^```$", PAGE.path.read_text(), re.S | re.M
 )
+VARIABLES = STOP.partition("\n")[2]
 NUMBERS = 1, 2, 3
 hosts: list[Machine] = []
 patronis: list[Machine] = []
@@ -24,6 +27,12 @@ patronis: list[Machine] = []
 def shell(host: Machine, commands: str) -> str:
     """In a directory that all hosts share, which stands in for copying the snapshot."""
     return host.run(f"set -e; cd /mnt\n{commands}", timeout=120)
+
+
+def follow(host: Machine, heading: str) -> None:
+    """Runs the console blocks of that section, and compares their output."""
+    for step in PAGE.section(heading):
+        PAGE.compare(step, shell(host, f"exec 2>&1\n{VARIABLES}{step.command}").splitlines())
 
 
 def make_host(number: int) -> Machine:
@@ -101,7 +110,7 @@ def state() -> str:
     )
 
 
-def follow_the_page(switch: str, program: str) -> None:
+def follow_the_page(switch: Callable[[Machine], object], program: str) -> None:
     before = state()
     if patronis:
         old = primary()
@@ -109,13 +118,13 @@ def follow_the_page(switch: str, program: str) -> None:
         shell(patronis[0], PAUSE)
     for host in patronis:
         shell(host, STOP_PATRONI)
-    shell(hosts[0], SAVE)
+    follow(hosts[0], "Save a snapshot")
     for host in hosts:
         shell(host, STOP)
     if patronis:
         sql(old, "insert into moves values (1)")
     for host in hosts:
-        shell(host, STOP + switch)
+        switch(host)
     wait_until_active(program)
     equal(state(), before)
     contains(hosts[2].run(f"etcdctl lease timetolive {lease} --keys"), "[app/lock]")
@@ -158,7 +167,8 @@ def three_hosts_run_etcd() -> None:
 
 
 def they_switch_to_coxswain() -> None:
-    follow_the_page(SWITCH, "/mnt/coxswain")
+    follow_the_page(lambda host: follow(host, "Switch to Coxswain"), "/mnt/coxswain")
+    follow(hosts[0], "Check the result")
     hosts[0].run("etcdctl put app/from coxswain")
 
 
@@ -167,8 +177,16 @@ def a_restart_returns_once_the_member_serves() -> None:
 
 
 def they_switch_back() -> None:
-    follow_the_page(SWITCH_BACK, "/usr/bin/etcd")
+    follow_the_page(lambda host: shell(host, VARIABLES + SWITCH_BACK), "/usr/bin/etcd")
     contains(state(), '"coxswain"')
 
 
-main([three_hosts_run_etcd, they_switch_to_coxswain, a_restart_returns_once_the_member_serves, they_switch_back])
+main(
+    [
+        three_hosts_run_etcd,
+        they_switch_to_coxswain,
+        a_restart_returns_once_the_member_serves,
+        they_switch_back,
+        no_command_was_left_out,
+    ]
+)

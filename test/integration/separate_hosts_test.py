@@ -22,7 +22,8 @@ from harness import (
     main,
     namespaces,
 )
-from separate_page import commands
+from harness.manual import log_in, shells
+from separate_page import PAGE, commands
 
 namespaces.isolate()
 ENV = kubectl_env(os.devnull) | {"PATH": f"{BUILD / 'tools'}:{pathlib.Path(KUBECTL).parent}:{os.environ['PATH']}"}
@@ -36,6 +37,8 @@ class Machine(namespaces.NamespaceHost):
     def __init__(self, name: str) -> None:
         super().__init__(name, NUMBERS[name], disk_mb=512)
         self.use_default_paths()
+        log_in(self)
+        shells[name].home = self.disk
         self.kubectl_flags = ["--request-timeout=10s"]
         self.servers: dict[str, tuple[str, subprocess.Popen[bytes]]] = {}
 
@@ -73,21 +76,18 @@ def scp(source: Machine, directory: str, target: str) -> None:
     shutil.copytree(source.disk / directory, machine.disk / path)
 
 
-def follow(names: list[str], command: str) -> str:
-    line = command.replace("10.0.0.", namespaces.NETWORK + ".")
-    output = ""
+def follow(names: list[str], line: str) -> None:
     for machine in (machines[name] for name in names):
         if line.startswith("coxswain "):
             machine.serve(line)
         elif line.startswith("scp -r "):
             scp(machine, *shlex.split(line)[2:])
         else:
-            output = machine.shell(line)
+            PAGE.run_step(next(step for step in PAGE.steps if step.command == line))
     if line.startswith("coxswain store"):
         eventually("the datastore has a leader", lambda: "leader=true" in db1.shell("coxctl status"))
     if line.startswith("coxswain apiserver"):
         wait_ready(db1)
-    return output
 
 
 def wait_ready(client: Machine, *flags: str) -> None:
@@ -111,8 +111,9 @@ def is_rejected(client: Machine, config: str, *flags: str) -> bool:
 
 
 def the_steps_start_a_cluster() -> None:
-    output = {line: follow(names, line) for names, line in commands("On hosts")}
-    equal(output["coxctl status"].count("name=db"), 3)
+    for names, line in commands("On hosts"):
+        follow(names, line)
+    equal(db1.shell("coxctl status").count("name=db"), 3)
     check_deployment("web")
     for role in LEASES:
         logs = "".join((one.disk / f"{role}.log").read_text() for one in (ctl1, ctl2))

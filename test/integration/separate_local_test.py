@@ -23,11 +23,11 @@ from harness import (
     run,
     scratch,
 )
-from separate_page import commands
+from separate_page import PAGE, commands
 
 WORK = pathlib.Path(scratch())
 DEMO, CLONE = WORK / "demo", WORK / "clone"
-UP, STATUS, KILL, UP_AGAIN, DOWN = (line for _, line in commands("On one machine"))
+UP, STATUS, KILL, UP_AGAIN = (line for _, line in commands("On one machine"))
 for each in DEMO, CLONE:
     atexit.register(run, COXCTL, "cluster", "down", "--cluster", each, check=False)
 
@@ -40,6 +40,14 @@ def shell(line: str, **variables: str) -> subprocess.CompletedProcess[str]:
 def succeeds(line: str, **variables: str) -> subprocess.CompletedProcess[str]:
     done = shell(line, **variables)
     equal(done.returncode, 0, f"{line}\n{done.stderr}")
+    return done
+
+
+def follow(line: str) -> subprocess.CompletedProcess[str]:
+    """Also compares the output with the page."""
+    done = succeeds(line)
+    printed = (done.stderr + done.stdout).replace(str(WORK), "~").splitlines()
+    PAGE.compare(next(step for step in PAGE.steps if step.command == line), printed)
     return done
 
 
@@ -60,8 +68,8 @@ def deploy(name: str, directory: pathlib.Path = DEMO) -> None:
 
 def each_component_is_a_process() -> None:
     exports = [f"export KUBECONFIG={DEMO}/admin.kubeconfig", f"export COXCTL_CLUSTER_DIR={DEMO}"]
-    equal(succeeds(UP).stdout.splitlines(), [*exports, "kubectl get nodes"])
-    contains(succeeds(STATUS).stdout, "standby")
+    equal(follow(UP).stdout.splitlines(), [*exports, "kubectl get nodes"])
+    contains(follow(STATUS).stdout, "standby")
     now = status()
     running = [
         pathlib.Path(f"/proc/{one['pid']}/cmdline").read_text().split("\0")[1]
@@ -75,11 +83,11 @@ def each_component_is_a_process() -> None:
 
 def up_replaces_a_killed_leader() -> None:
     leader = status()["scheduler_leader"]
-    killed = succeeds(KILL)
+    killed = follow(KILL)
     equal(killed.stdout, leader + "\n")
     contains(killed.stderr, f"killed {leader} (pid ")
     equal(states("scheduler").count("stopped"), 1)
-    succeeds(UP_AGAIN)
+    follow(UP_AGAIN)
     equal(states("scheduler"), ["leader", "standby"])
 
 
@@ -112,7 +120,7 @@ def standbys_take_over() -> None:
 def a_clone_has_separate_processes_too() -> None:
     succeeds("coxctl cluster clone --cluster demo --to clone")
     # The flag takes precedence over the variable.
-    succeeds(DOWN, COXCTL_CLUSTER_DIR=str(CLONE))
+    succeeds("coxctl cluster down --cluster demo", COXCTL_CLUSTER_DIR=str(CLONE))
     equal(states("scheduler", CLONE), ["leader", "standby"])
     deploy("cloned", CLONE)
     for log in WORK.glob("*/*/log"):
