@@ -84,9 +84,10 @@ def kubectl(*args, **how):
 
 
 def documented(heading):
-    """The shell blocks under this heading of docs/migration.md."""
+    """The commands of each block under this heading of docs/migration.md."""
     section = re.split(r"\n#+ ", (SOURCE / "docs/migration.md").read_text().split(f"# {heading}\n")[1])[0]
-    return re.findall(r"```sh\n(.*?)```", section, re.DOTALL)
+    blocks = re.findall(r"```(sh|console)\n(.*?)```", section, re.DOTALL)
+    return [text if kind == "sh" else "".join(re.findall(r"^\w+# (.*\n)", text, re.M)) for kind, text in blocks]
 
 
 def execute(host, script, kill_at=None):

@@ -15,10 +15,12 @@ import types
 from harness import SOURCE, contains, equal, eventually, main
 from harness import kubeadm_cluster as cluster
 from harness.kubeadm_cluster import KUBECONFIG, documented, execute, file_of, kubectl, on_each
+from harness.manual import log_in, page
 from harness.namespaces import DISKS, OWN, NamespaceHost
 
 COUNT = int(sys.argv[1]) if sys.argv[1:] else 2
 IS_EXTERNAL = "--external-ca" in sys.argv
+IS_AS_ON_THE_PAGE = COUNT == 2 and not sys.argv[2:]
 PKI = "/etc/kubernetes/pki"
 MANIFEST = "/etc/kubernetes/manifests/kube-apiserver.yaml"
 [CHECK], [MIGRATE], [ROLL_BACK] = map(documented, ("Check", "Migrate", "Roll back"))
@@ -101,6 +103,11 @@ def edited(path, old, new):
     file.write_text(before.replace(old or before, new))
     yield
     file.write_text(before)
+
+
+def the_page_shows(heading, output):
+    if IS_AS_ON_THE_PAGE:
+        page("migration.md").compare(*page("migration.md").section(heading), output.splitlines())
 
 
 def nothing_is_lost():
@@ -199,6 +206,7 @@ def blockers_stop_it_before_any_change():
 def the_rehearsal_finds_what_the_flags_do_not_show():
     output = execute(nodes[0], CHECK)
     equal(("Warnings" in output, int(re.search(r"read (\d+) objects", output)[1]) > 200), (False, True), output)
+    the_page_shows("Check", output)
     kubectl("create", "--validate=false", "-f", "-", stdin=DEAD_WEBHOOKS)
     key = "/registry/example.com/things/one"
     etcdctl("put", key, stdin='{"apiVersion": "example.com/v1", "kind": "Thing", "metadata": {"name": "one"}}')
@@ -255,11 +263,16 @@ def the_migration_survives_kills():
             contains(etcdctl("del", "/registry/secrets/default/password", check=False)[1], "corrupt cluster")
             is_rejected(ROLL_BACK, "the cut-over has begun")
             execute(node, MIGRATE, kill_at="starting the datastore")
-        contains(execute(node, MIGRATE), "the migration is complete")
+        output = execute(node, MIGRATE)
+        contains(output, "the migration is complete")
         equal(list(file_of(node, "/etc/kubernetes/manifests").iterdir()), [])
+        return output
 
-    on_each(nodes, migrate)
+    the_page_shows("Migrate", on_each(nodes, migrate)[-1])
     nothing_is_lost()
+    if IS_AS_ON_THE_PAGE:
+        log_in(nodes[0])
+        page("migration.md").run("Check the result")
     cluster.check_controllers("migrated", "web")
     check_version(34)
     if "--chain" in sys.argv:
