@@ -55,7 +55,7 @@ if host_machine.cpu_family() == 'aarch64'
   add_project_arguments('-fsigned-char', '-ffp-contract=off', language: 'cpp')
 endif
 
-# The OpenSSF Compiler Options Hardening Guide. See docs/security.md.
+# The OpenSSF Compiler Options Hardening Guide. See docs/reference/hardening.md.
 if not meson.is_subproject()
   add_project_arguments('-D_GLIBCXX_ASSERTIONS', '-fstack-protector-strong', language: 'cpp')
   add_project_arguments(cpp.get_supported_arguments(['-Wformat=2', '-Wimplicit-fallthrough', '-fstack-clash-protection']),

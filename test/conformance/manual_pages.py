@@ -1,12 +1,15 @@
 #!/usr/bin/env python3
-"""Runs the console blocks of the manual's task pages, in the order in which a reader might. docs_test.py has the pages
-that need no hosts. Each story starts with empty hosts. Name one to run only that."""
+"""Runs the console blocks of the manual's task pages, in the order in which a reader might. docs_test.py and the
+pages' own tests have the rest. Each story starts with empty hosts. Name one to run only that."""
 
 import base64
 import hashlib
 import http.server
 import json
 import os
+import pathlib
+import shutil
+import socket
 import socketserver
 import ssl
 import subprocess
@@ -15,12 +18,36 @@ import threading
 
 from conformance.nodes.images import Archive, busybox, layer
 from conformance.nodes.node_host import WAIT, NodeHost
-from harness import SOURCE, eventually, main, run
-from harness.manual import log_in, new_host, no_command_was_left_out, page, shells
+from harness import COXCTL, COXSWAIN, SOURCE, equal, eventually, main, run
+from harness.manual import Shell, log_in, new_host, no_command_was_left_out, page, shells
 from harness.namespaces import DISKS, OWN, NamespaceHost, isolate
 
 EXPORT_KUBECONFIG = "export KUBECONFIG=/etc/coxswain/admin.kubeconfig"
 REGISTRY = "registry.example.com"
+EXPORTER = "system:serviceaccount:monitoring:exporter"
+WIDGETS = """
+apiVersion: apiextensions.k8s.io/v1
+kind: CustomResourceDefinition
+metadata: {name: widgets.example.com}
+spec:
+  group: example.com
+  scope: Namespaced
+  names: {plural: widgets, kind: Widget}
+  versions: [{name: v1, served: true, storage: true, schema: {openAPIV3Schema: {type: object}}}]
+"""
+SILENT_WEBHOOK = f"""
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingWebhookConfiguration
+metadata: {{name: policy}}
+webhooks:
+- name: policy.example.com
+  clientConfig: {{url: "https://{OWN}:8443"}}
+  rules: [{{operations: [CREATE], apiGroups: [""], apiVersions: [v1], resources: [namespaces]}}]
+  failurePolicy: Ignore
+  timeoutSeconds: 2
+  sideEffects: None
+  admissionReviewVersions: [v1]
+"""
 
 
 def power_off(*names: str) -> None:
@@ -35,8 +62,57 @@ def three_nodes_are_installed() -> None:
 
 
 def they_are_used_and_watched() -> None:
-    for name in "kubectl.md", "monitoring.md", "load-balancer.md", "doctor.md", "troubleshooting.md", "upgrade.md":
+    for name in "kubectl.md", "monitoring.md", "load-balancer.md", "doctor.md":
         page(name).run()
+    NamespaceHost.all["cp1"].kubectl("apply", "-f-", stdin=WIDGETS)
+    NamespaceHost.all["cp1"].kubectl("wait", "--for=condition=Established", "crd/widgets.example.com")
+    page("authorization.md").run()
+    NamespaceHost.all["cp1"].kubectl("delete", "-f-", stdin=WIDGETS)
+
+
+def a_client_is_found_and_throttled() -> None:
+    first = NamespaceHost.all["cp1"]
+    first.kubectl("create", "namespace", "monitoring")
+    first.kubectl("create", "serviceaccount", "exporter", "-n=monitoring")
+    first.kubectl("create", "clusterrolebinding", "exporter", "--clusterrole=view", f"--user={EXPORTER}")
+    token = first.kubectl("create", "token", "exporter", "-n=monitoring").strip()
+    curl = ["curl", "-s", "--noproxy", "*", "--cacert", first.dir / "ca.crt", "--oauth2-bearer", token]
+    url = f"https://{first.address}:6443/api/v1/configmaps?n=[1-1000000]"
+    with subprocess.Popen([*curl, "--rate", "500/s", url], stdout=subprocess.DEVNULL) as flood:
+        try:
+            eventually("the flood is first", lambda: heaviest_user(first)["name"] == EXPORTER, 60, 1)
+            page("top.md").run()
+            page("overload.md").run("Find the client", "Throttle a client")
+            eventually("it is throttled", lambda: "throttled" in heaviest_user(first).values(), 60, 1)
+            page("overload.md").run()
+        finally:
+            flood.kill()
+
+
+def heaviest_user(host: NamespaceHost) -> dict[str, object]:
+    return dict(json.loads(host.coxctl("top", "-o=json"))["users"][0])
+
+
+def faults_are_diagnosed() -> None:
+    first, troubleshooting = NamespaceHost.all["cp1"], page("troubleshooting.md")
+    troubleshooting.run("Troubleshoot")
+    with socket.create_server((OWN, 8443)):  # it never responds
+        first.kubectl("apply", "-f-", stdin=SILENT_WEBHOOK)
+        eventually("the webhook is called", lambda: "policy.example.com" in create_a_slow_namespace(first))
+        troubleshooting.run("Debug a slow request", "Check webhooks and aggregated API servers")
+    first.kubectl("delete", "-f-", stdin=SILENT_WEBHOOK)
+    troubleshooting.run("Check the datastore", "Use etcdctl on a control-plane node", "The disk is full")
+    first.kubectl("create", "namespace", "shop")
+    for resource in "configmaps", "secrets":
+        first.coxctl("put", f"/registry/{resource}/shop/db", "garbage")
+    troubleshooting.run()
+    first.kubectl("delete", "namespace", "shop")
+
+
+def create_a_slow_namespace(host: NamespaceHost) -> str:
+    """Returns the log."""
+    host.kubectl("create", "namespace", "slow", "--dry-run=server")
+    return str(host.run("cat", "/var/lib/coxswain/log"))
 
 
 def they_are_configured() -> None:
@@ -85,6 +161,56 @@ def the_kubernetes_version_is_raised() -> None:
     new_host("cp1", 11).coxctl("init", "--set=emulated-version: 1.35")
     shells["cp1"].run(EXPORT_KUBECONFIG)
     page("kubernetes-versions.md").run()
+
+
+def a_cluster_is_hardened() -> None:
+    new_host("cp1", 11)
+    page("security.md").run()
+
+
+def stand_in_for_ssh_and_apt() -> None:
+    """The hosts have no SSH server. `ssh ADDRESS ...` restarts that host's node with this build instead."""
+    request, response, ssh = DISKS / "ssh-request", DISKS / "ssh-response", DISKS / "bin/ssh"
+    ssh.parent.mkdir()
+    ssh.write_text(f'#!/bin/sh\necho "$1" >{request}\nexit "$(cat {response})"\n')
+    ssh.chmod(0o755)
+    os.environ["PATH"] = f"{ssh.parent}:{os.environ['PATH']}"
+    run("mkfifo", request, response)
+
+    def serve() -> None:
+        while True:
+            address = request.read_text().strip()
+            (host,) = (host for host in NamespaceHost.all.values() if host.address == address)
+            response.write_text(str(shells[host.name].run("coxctl stop && coxctl start")[0]))
+
+    threading.Thread(target=serve, daemon=True).start()
+
+
+def a_release_is_rolled_out() -> None:
+    """The earlier release is this build with another version. Of the new package, only the version is read."""
+    version = run(COXSWAIN, "--version").split()[1]
+    for program in COXCTL, COXSWAIN:
+        copy = pathlib.Path(shutil.copy(program, DISKS))
+        copy.write_bytes(copy.read_bytes().replace(version.encode(), b"0.0.9" + version[5:].encode()))
+    first, *others = hosts = [new_host(f"cp{number}", 10 + number) for number in (1, 2, 3)]
+    for host in hosts:
+        host.program = DISKS / "coxctl"
+    first.coxctl("init")
+    for host in others:
+        host.join(first)
+    control = f"Package: coxswain\nVersion: {version}\nArchitecture: all\nMaintainer: none\nDescription: none\n"
+    shells["cp1"].write("new/DEBIAN/control", control)
+    equal(shells["cp1"].run("dpkg-deb --build new")[0], 0)
+    stand_in_for_ssh_and_apt()
+    page("upgrade.md").run()
+
+
+def clusters_are_used_in_tests() -> None:
+    shells[""] = Shell()
+    (shells[""].home / "examples").symlink_to(SOURCE / "examples")
+    for name in "local-clusters.md", "hollow-nodes.md", "envtest.md", "scenarios.md", "chaos.md":
+        shells[""].exports = ""
+        page(name).run()
 
 
 def new_worker(name: str, number: int) -> NodeHost:
@@ -178,6 +304,8 @@ STORIES = {
     "control-plane": [
         three_nodes_are_installed,
         they_are_used_and_watched,
+        a_client_is_found_and_throttled,
+        faults_are_diagnosed,
         they_are_configured,
         their_keys_are_changed,
         a_mistake_is_undone,
@@ -186,6 +314,9 @@ STORIES = {
     ],
     "vip": [two_servers_and_an_arbiter_share_a_vip],
     "version": [the_kubernetes_version_is_raised],
+    "hardening": [a_cluster_is_hardened],
+    "upgrade": [a_release_is_rolled_out],
+    "local": [clusters_are_used_in_tests],
     "tutorial": [an_application_is_reached_from_outside],
     "worker": [a_worker_pulls_private_images],
 }

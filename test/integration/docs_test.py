@@ -3,7 +3,6 @@
 tools/dev conformance manual runs the examples of the other task pages."""
 
 import difflib
-import os
 import pathlib
 import re
 import subprocess
@@ -18,7 +17,6 @@ from harness import (
     contains,
     equal,
     eventually,
-    kubectl_env,
     main,
     namespaces,
     require,
@@ -36,7 +34,7 @@ except Skip as reason:
     no_hosts = reason
 
 MDBOOK = SOURCE / ".cache/mdbook/bin/mdbook"
-env = kubectl_env(os.devnull)
+shells[""] = Shell()
 metrics = {}
 
 
@@ -50,18 +48,15 @@ def the_reference_is_current():
 
 
 def the_simulation_example_runs():
-    command = re.search(r"^coxswain simulate check examples/.*", (SOURCE / "docs/simulate.md").read_text(), re.M)[0]
-    work = pathlib.Path(scratch())
-    (work / "examples").symlink_to(SOURCE / "examples")
-    run("bash", "-c", f"{BUILD}/tools/{command} || test $? = 1", cwd=work, env=env)
-    contains((work / "report.html").read_text(), "evictedPods")
+    (shells[""].home / "examples").symlink_to(SOURCE / "examples")
+    page("simulate.md").run()
+    contains((shells[""].home / "report.html").read_text(), "evictedPods")
 
 
 def the_examples_without_hosts_run():
     if no_hosts:
         raise no_hosts  # they use the default ports
     require("etcdctl")
-    shells[""] = Shell()
     try:
         for name in "command-line.md", "coxctl.md", "locks.md", "scheduler.md":
             page(name).run()

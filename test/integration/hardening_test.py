@@ -6,7 +6,8 @@ import os
 import pathlib
 import re
 
-from harness import BUILD, COXCTL, SOURCE, contains, equal, eventually, free_port, kubectl, main, run, scratch
+from harness import BUILD, COXCTL, contains, equal, eventually, free_port, kubectl, main, run, scratch
+from harness.manual import page
 
 root = pathlib.Path(scratch())
 directory, api = root / "etc/coxswain", free_port()
@@ -17,7 +18,12 @@ def admin(*args, **how):
 
 
 def the_documented_commands_create_a_cluster():
-    script = "".join(re.findall(r"```sh\n(.*?)```", (SOURCE / "docs/security.md").read_text(), re.DOTALL))
+    steps = page("security.md").section("CIS benchmark")
+    for path, text in steps[0].files.items():
+        file = root / path.lstrip("/")
+        file.parent.mkdir(parents=True, exist_ok=True)
+        file.write_text(text)
+    script = "\n".join(step.command for step in steps)
     where = f"--dir {directory} --name a --address 127.0.0.1 --api-port {api}"
     where += f" --client-port {free_port()} --peer-port {free_port()}"
     script = re.sub(r" /(etc|var)/", rf" {root}/\1/", script).replace("coxctl init", "coxctl init " + where)
