@@ -15,7 +15,7 @@ import sys
 
 from harness import SOURCE, equal, main, run
 
-HOME = SOURCE / ".cache/toolchains"
+HOME = (SOURCE / ".cache/toolchains").resolve()
 CLONE = HOME / "coxswain"
 USER = 65534 if os.getuid() == 0 else os.getuid()
 # These are no part of the build, or set the oldest glibc. Without its version, the solver prefers an old spdlog.
