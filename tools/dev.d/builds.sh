@@ -30,7 +30,7 @@ configure() {
             -Disal="$PWD/.cache/arm64/libisal" -Dtests=disabled -Db_staticpic=false -Dcpp_args=-fdirect-access-external-data) ;;
     esac
     local asked
-    asked="$CXX ${options[*]} ${CXXFLAGS:-} $(pkg-config --list-package-names | grep -xE 'benchmark|grpc\+\+' | sort | xargs || true)"
+    asked="$CXX ${options[*]} ${CXXFLAGS:-} $(pkg-config --list-package-names 2>/dev/null | grep -xE 'benchmark|grpc\+\+' | sort | xargs || true)"
     [ "$(cat "$dir/asked" 2>/dev/null)" != "$asked" ] || [ ! -f "$dir/build.ninja" ] || return 0
     # Only Meson's state is removed: build/ may contain a cluster.
     rm -rf "$dir/meson-private" "$dir/build.ninja"
