@@ -52,11 +52,13 @@ endforeach
 api_proto_sources = []
 api_proto_headers = []
 foreach name : api_proto_names
+  # Later versions serialize the options while they build a descriptor. Through reflection, that deadlocks.
+  command = name == 'options' and not dep_protobuf.version().startswith('3.21.') ? protoc_for_speed : protoc_command
   target = custom_target('api_' + name + '_pb',
     input: name + '.proto',
     output: [name + '.pb.cc', name + '.pb.h'],
     depend_files: api_proto_files,
-    command: protoc_command + ['api/proto/' + name + '.proto'])
+    command: command + ['api/proto/' + name + '.proto'])
   api_proto_sources += target
   api_proto_headers += target[1]
 endforeach

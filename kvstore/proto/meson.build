@@ -4,8 +4,9 @@ kv_proto_files = files('auth.proto', 'command.proto', 'election.proto', 'health.
 # That fills a map when it is first read, with atomics that ThreadSanitizer cannot see in the library.
 by_reflection = get_option('optimization') == '0' and not meson.is_subproject() and not get_option('b_sanitize').contains('thread')
 # Paths from the project's top, which is not the build's where another project builds this one.
-protoc_command = [protoc, '--proto_path=' + meson.project_source_root(),
-  '--cpp_out=' + (by_reflection ? 'code_size:' : '') + meson.project_build_root()]
+protoc_here = [protoc, '--proto_path=' + meson.project_source_root()]
+protoc_for_speed = protoc_here + ['--cpp_out=' + meson.project_build_root()]
+protoc_command = by_reflection ? protoc_here + ['--cpp_out=code_size:' + meson.project_build_root()] : protoc_for_speed
 kv_proto_sources = []
 foreach name : ['auth', 'command', 'election', 'health', 'kv', 'lock', 'members', 'rpc']
   # What kvstore/client.h needs.
