@@ -126,12 +126,13 @@ std::string ptp_fields(const std::string& node_cidr, int mtu) {
     return fmt::format(kCniPtp, mtu - kVxlanOverhead, kWorkerRun, api::json_quote(node_cidr));
 }
 
-// Replaces the names that the templates share, and those in `more`.
+// Replaces the names that the templates share, and those in `more`. fmt 12.1 overruns its list of
+// named arguments unless they are temporaries.
 template <class... More>
-std::string fill(const std::string& text, const ClusterProfile& cluster, const More&... more) {
+std::string fill(const std::string& text, const ClusterProfile& cluster, More... more) {
     return fmt::format(fmt::runtime(text), fmt::arg("state", kWorkerState),
                        fmt::arg("run", kWorkerRun), fmt::arg("dns", cluster.dns_address),
-                       fmt::arg("domain", cluster.domain), more...);
+                       fmt::arg("domain", cluster.domain), std::move(more)...);
 }
 
 // Of a line of resolv.conf, or "".

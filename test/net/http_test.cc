@@ -2,6 +2,8 @@
 
 #include <gtest/gtest.h>
 
+#include <boost/version.hpp>
+
 #include "net/grpc.h"
 #include "net/h1_codec.h"
 
@@ -129,7 +131,8 @@ TEST(H1Parser, EndsWhatOnlyGrows) {
         return events(head + body, step, H1Parser::Kind::kRequest, 8192);
     };
     for (const std::size_t step : {100, 1000, 30'000}) {
-        EXPECT_EQ(parse("1;" + much, step), "PUT /;!large") << step;
+        // Boost 1.91 has a limit and an error of its own for this.
+        EXPECT_EQ(parse("1;" + much, step), BOOST_VERSION < 109100 ? "PUT /;!large" : "PUT /;!") << step;
         EXPECT_EQ(parse("0\r\nx: " + much, step), "PUT /;!large") << step;
         std::string trailers = "0\r\n";
         while (trailers.size() < 20'000)
