@@ -4,11 +4,14 @@
 #include <leveldb/write_batch.h>
 
 #include <algorithm>
+#include <utility>
 
 #include "kvstore/mvcc/level.h"
 
 namespace kvstore {
 namespace {
+
+constexpr const char* kAfterAllKeys = "\xFF\xFF\xFF\xFF";
 
 // A file that is written nowhere.
 class Nowhere final : public leveldb::WritableFile {
@@ -51,7 +54,17 @@ base::Result<std::optional<std::string>> Database::defragment(const std::string&
     const leveldb::Slice to = end ? leveldb::Slice(*end) : leveldb::Slice();
     level_->before_waiting();
     const TablesEnv::Unheld unheld(level_->env());
+    const bool is_young = std::cmp_less(approximate_size(), 2 * level_->options.write_buffer_bytes);
     level_->db().CompactRange(begin.empty() ? nullptr : &from, end ? &to : nullptr);
+    // The first memtable goes straight to the last level, which LevelDB rewrites only to merge
+    // something into it. These deletions span all keys, and neither key exists.
+    if (is_young && !end) {
+        leveldb::WriteBatch span;
+        span.Delete("");
+        span.Delete(kAfterAllKeys);
+        if (level_->db().Write(leveldb::WriteOptions(), &span).ok())
+            level_->db().CompactRange(nullptr, nullptr);
+    }
     // LevelDB answers every write with what went wrong in the background.
     leveldb::WriteBatch empty;
     const auto status = level_->db().Write(leveldb::WriteOptions(), &empty);
@@ -73,7 +86,7 @@ void Database::lose_patience() const {
 }
 
 std::int64_t Database::approximate_size() const {
-    leveldb::Range all("", "\xFF\xFF\xFF\xFF");
+    leveldb::Range all("", kAfterAllKeys);
     std::uint64_t size = 0;
     level_->db().GetApproximateSizes(&all, 1, &size);
     return static_cast<std::int64_t>(size + level_->memory());

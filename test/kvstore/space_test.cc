@@ -45,5 +45,17 @@ TEST_F(MvccTest, OfACompactedDatabaseLittleIsInUse) {
     EXPECT_LT(db_->approximate_size(), 500'000);
 }
 
+TEST_F(MvccTest, ADatabaseThatHasNoTableYetIsDefragmentedToo) {
+    for (int i = 0; i < 5000; ++i)
+        put("k", std::to_string(i));
+    db_->commit();
+    ASSERT_TRUE(store_->compact(store_->revision()));
+    while (store_->scrub(1000)) {
+    }
+    db_->commit();
+    EXPECT_EQ(*db_->defragment("", 100 << 20), std::nullopt);
+    EXPECT_LT(db_->approximate_size(), 10'000);
+}
+
 }  // namespace
 }  // namespace kvstore
