@@ -167,6 +167,10 @@ endif
 if with_store
   dep_protobuf = dependency('protobuf', version: '>=3.21', include_type: 'system', default_options: others)
   protoc = find_program('protoc')
+  if with_programs and cpp.get_id() == 'gcc'
+    # GCC finds a narrowing conversion in each map field that a current protoc generates.
+    add_project_arguments('-Wno-conversion', language: 'cpp')
+  endif
   dep_leveldb = cpp.find_library('leveldb', has_headers: 'leveldb/db.h', required: false)
   # It has no pkg-config file, so that Meson would not look for it itself.
   if not dep_leveldb.found() or 'leveldb' in get_option('force_fallback_for') or get_option('wrap_mode') == 'forcefallback'
