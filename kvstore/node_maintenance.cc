@@ -145,7 +145,7 @@ void Node::flush(Done<pb::ResponseHeader> done) {
 void Node::defragment(Done<pb::DefragmentResponse> done) {
     defragmenting_.push_back(std::move(done));
     if (defragmenting_.size() > 1) return;
-    // Neither wait below could end, and a member is defragmented even without a quorum.
+    // Without a leader or free space, the waits below might never end.
     if (lacks_leader() || machine_.free_bytes() < machine_.database().room_to_merge())
         return defragment_slice({});
     // What an earlier compaction has discarded must be gone, even if another member served it.

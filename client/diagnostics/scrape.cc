@@ -54,7 +54,7 @@ void add_signed(int number, std::int64_t value, ProtoFields* out) {
     out->AddVarint(number, google::protobuf::internal::WireFormatLite::ZigZagEncode64(value));
 }
 
-// Clang 18 cannot link with the overload for temporaries in a protobuf that GCC has built.
+// Avoids the overload for temporaries, which Clang 23 cannot link if GCC has built protobuf.
 void add_text(int number, const std::string& text, ProtoFields* out) {
     out->AddLengthDelimited(number, text);
 }

@@ -123,8 +123,8 @@ TEST(H2SessionTest, RejectsFramesThatNghttp2WouldDrop) {
     client.produce(&in, 1 << 20);
     ASSERT_TRUE(server.receive(in + data + data));
     server.produce(&out, 1 << 20);
-    // Later versions reset no stream that is closed, which RFC 9113 allows.
-    if (NGHTTP2_VERSION_NUM < 0x014100 || !out.empty()) {
+    // nghttp2 1.68 does not reset a closed stream.
+    if (NGHTTP2_VERSION_NUM < 0x014400 || !out.empty()) {
         EXPECT_EQ(out, "\0\0\4\3\0\0\0\0\1\0\0\0\5"s) << "one RST_STREAM with STREAM_CLOSED";
     }
     ASSERT_TRUE(server.receive(priority));

@@ -359,7 +359,7 @@ TEST(ServerH2, FloodsOfResetsAndPingsEndOrStall) {
 
 // Each refusal is a frame that waits for the socket.
 TEST(ServerH2, AClientThatReadsNothingIsNotReadForEver) {
-    if (NGHTTP2_VERSION_NUM >= 0x014300)
+    if (NGHTTP2_VERSION_NUM >= 0x014400)
         GTEST_SKIP() << "this nghttp2 discards such a client's frames, so no refusal waits";
     ServerOptions o;
     o.max_concurrent_streams = 1;

@@ -21,7 +21,7 @@ int main(int argc, char** argv) {
     tools::protect_terminals();
     CLI::App app{"Administer Coxswain clusters.", "coxctl"};
     app.require_subcommand(1);
-    // Otherwise, CLI11 2.4 rejects an argument and a flag of the same name, such as key and --key.
+    // Otherwise, CLI11 2.7 rejects an argument and a flag of the same name, such as key and --key.
     app.option_defaults()->configurable(false);
     const std::string version = "coxctl " + std::string(base::kVersion.text);
     app.set_version_flag("--version", version);
