@@ -1,6 +1,8 @@
 #!/usr/bin/env python3
 """Runs `TOOLCHAIN=conda tools/dev test` on HEAD without root, with the newest version of each package of conda-forge.
 
+    toolchains.py [clang++] [g++]
+
 The clone and its builds stay in .cache/toolchains, so a second run compiles only what has changed. Remove that
 directory to get newer packages.
 """
@@ -35,17 +37,28 @@ def update_clone() -> None:
     run("chown", "-R", USER, HOME)
 
 
-def the_tests_pass_with_the_newest_tools() -> None:
+def run_tests(compiler: str) -> None:
     update_clone()
     env = {name: value for name, value in os.environ.items() if not name.startswith(OWN_VARIABLES)}
-    env |= {"HOME": str(HOME), "TOOLCHAIN": "conda"}
+    env |= {"HOME": str(HOME), "TOOLCHAIN": "conda", "CXX": f"ccache {compiler}"}
     env["PATH"] = ":".join(path for path in env["PATH"].split(":") if path != f"{SOURCE}/tools")
     account = {"user": USER, "group": USER, "extra_groups": []} if os.getuid() == 0 else {}
     done = subprocess.run([CLONE / "tools/dev", "test"], env=env, stdout=sys.stderr, check=False, **account)
-    for name in "meson", "clangxx", "fmt", "libboost-devel", "libprotobuf":
+    for name in "meson", "gxx", "clangxx", "fmt", "libboost-devel", "libprotobuf":
         for record in CLONE.glob(f".cache/conda/conda-meta/{name}-[0-9]*"):
             print("#", record.stem)
     equal(done.returncode, 0)
 
 
-main([the_tests_pass_with_the_newest_tools])
+def newest_clang() -> None:
+    run_tests("clang++")
+
+
+def newest_gcc() -> None:
+    run_tests("g++")
+
+
+SUITES = {"clang++": newest_clang, "g++": newest_gcc}
+if unknown := set(sys.argv[1:]) - SUITES.keys():
+    sys.exit(f"unknown compiler {unknown.pop()}; expected one of: {' '.join(SUITES)}")
+main([SUITES[name] for name in sys.argv[1:] or SUITES])

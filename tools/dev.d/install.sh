@@ -18,8 +18,9 @@ case ${TOOLCHAIN:-debian}/${1:-help} in
     debian/* | */help) ;;
     conda/up | conda/build | conda/test)
         CONDA=$PWD/.cache/conda
-        export PATH=$CONDA/bin:$PATH CXX="ccache clang++" AR=x86_64-conda-linux-gnu-ar COMPILER_MALLOC=""
+        export PATH=$CONDA/bin:$PATH CXX="${CXX:-ccache clang++}" AR=x86_64-conda-linux-gnu-ar COMPILER_MALLOC=""
         export CPLUS_INCLUDE_PATH=$CONDA/include BOOST_ROOT=$CONDA INSTALLED_PACKAGES=$CONDA/environment.yml
+        [[ $CXX = *clang* ]] || export CXX_LD=bfd  # mold 2.40 cannot read a linker script of GCC 16
         export LDFLAGS="-L$CONDA/lib -Wl,-rpath,$CONDA/lib"
         export PKG_CONFIG_LIBDIR=$CONDA/lib/pkgconfig:$CONDA/share/pkgconfig ;;
     *) usage "TOOLCHAIN must be debian, or conda for the commands up, build and test" ;;
