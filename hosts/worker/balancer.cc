@@ -4,11 +4,13 @@
 #include <boost/asio/ip/tcp.hpp>
 #include <boost/asio/redirect_error.hpp>
 #include <boost/asio/write.hpp>
+#include <list>
 #include <map>
 
 #include "base/blocking.h"
 #include "base/random.h"
 #include "hosts/system/progress.h"
+#include "hosts/worker/dial_gate.h"
 #include "net/client.h"
 #include "net/resolver.h"
 
@@ -24,13 +26,39 @@ constexpr int kFailuresToClose = 2;
 
 struct Link {
     tcp::socket client, server;
+    // It may be empty. It is called with true when the handshake is complete, and with false when
+    // the link has ended.
+    std::function<void(bool)> report;
+    int flights = 0;  // runs of bytes in one direction: the client has sent the odd ones
 
     explicit Link(asio::io_context& context) : client(context), server(context) {}
+    void note_bytes(const tcp::socket* from) {
+        // A TLS server has the client's certificate when it responds for the second time.
+        constexpr int kHandshakeFlights = 4;
+        if (flights == kHandshakeFlights || (from == &client) == (flights % 2 == 1)) return;
+        if (++flights == kHandshakeFlights && report) report(true);
+    }
     // Also ends a connect(), and the other direction.
     void close() {
         for (tcp::socket* socket : {&client, &server})
             ::shutdown(socket->native_handle(), SHUT_RDWR);
+        if (report) std::exchange(report, nullptr)(false);
     }
+};
+
+struct Door {
+    Door(base::Loop& loop, Entrance entrance, std::uint16_t port)
+        : is_gated(entrance != Entrance::kAnyClient),
+          listener(loop.context(),
+                   {asio::ip::address_v4({127, 0, 0, std::uint8_t(entrance)}), port}),
+          timer(loop) {}
+
+    bool is_gated;
+    tcp::acceptor listener;
+    DialGate gate;
+    base::Timer timer;
+    DialGate::Dial dials = 0;
+    std::map<DialGate::Dial, std::shared_ptr<Link>> held;
 };
 
 struct Backend {
@@ -54,7 +82,9 @@ base::Awaitable<void> copy_bytes(std::shared_ptr<Link> link, tcp::socket* from, 
     boost::system::error_code ec;
     for (auto token = asio::redirect_error(asio::use_awaitable, ec); !ec;) {
         const std::size_t size = co_await from->async_read_some(asio::buffer(buffer), token);
-        if (!ec) co_await asio::async_write(*to, asio::buffer(buffer.data(), size), token);
+        if (ec) break;
+        link->note_bytes(from);
+        co_await asio::async_write(*to, asio::buffer(buffer.data(), size), token);
     }
     link->close();
 }
@@ -62,14 +92,19 @@ base::Awaitable<void> copy_bytes(std::shared_ptr<Link> link, tcp::socket* from, 
 class Balancer final : public LoopbackBalancer {
   public:
     // Throws if it cannot listen.
-    Balancer(std::uint16_t port, net::ClientTls tls)
-        : tls_(std::move(tls)),
-          listener_(loop_.context(), {asio::ip::address_v4::loopback(), port}) {
+    Balancer(std::uint16_t port, net::ClientTls tls) : tls_(std::move(tls)) {
+        using enum Entrance;
+        for (const Entrance entrance : {kAnyClient, kKubelet, kKubeProxy, kCoreDns})
+            doors_.emplace_back(loop_, entrance, port);
         loop_.start();
-        loop_.run_and_wait([this] { tasks_.spawn("accept", accept()); });
+        loop_.run_and_wait([this] {
+            for (Door& door : doors_)
+                tasks_.spawn("accept", accept(&door));
+        });
     }
     ~Balancer() override {
         base::run_on(loop_, [this] { return tasks_.stop(); });
+        loop_.run_and_wait([this] { doors_.clear(); });
         loop_.stop();
         loop_.join();
     }
@@ -155,31 +190,59 @@ class Balancer final : public LoopbackBalancer {
             backend->links.push_back(link);
             tasks_.spawn("request", copy_bytes(link, &link->client, &link->server));
             tasks_.spawn("response", copy_bytes(link, &link->server, &link->client));
-            break;
+            co_return;
         }
+        link->close();
     }
 
-    base::Awaitable<void> accept() {
+    void carry_out(Door* door, const DialGate::Effects& effects) {
+        for (const DialGate::Dial dial : effects.drop)
+            door->held.erase(dial);
+        if (const auto due = door->gate.due())
+            door->timer.after(
+                std::chrono::ceil<base::Millis>(*due - base::steady_now()),
+                [this, door] { carry_out(door, door->gate.on_time(base::steady_now())); });
+        if (!effects.pass || tasks_.stopping()) return;
+        const auto link = std::move(door->held.extract(*effects.pass).mapped());
+        link->report = [this, door, dial = *effects.pass](bool is_established) {
+            const auto now = base::steady_now();
+            carry_out(door, is_established ? door->gate.on_established(dial, now)
+                                           : door->gate.on_closed(dial, now));
+        };
+        tasks_.spawn("connect", forward(link));
+    }
+
+    void admit(Door* door, std::shared_ptr<Link> link) {
+        if (!door->is_gated) return tasks_.spawn("connect", forward(std::move(link)));
+        door->held[++door->dials] = std::move(link);
+        carry_out(door, door->gate.on_dial(door->dials, base::steady_now()));
+    }
+
+    base::Awaitable<void> accept(Door* door) {
         for (boost::system::error_code ec; !tasks_.stopping();) {
             const auto link = std::make_shared<Link>(loop_.context());
-            co_await listener_.async_accept(link->client,
-                                            asio::redirect_error(asio::use_awaitable, ec));
+            co_await door->listener.async_accept(link->client,
+                                                 asio::redirect_error(asio::use_awaitable, ec));
             if (tasks_.stopping()) break;
             if (ec)
                 (void)co_await base::sleep_for(base::Millis(100));
             else
-                tasks_.spawn("connect", forward(link));
+                admit(door, link);
         }
     }
 
     const net::ClientTls tls_;
     base::Loop loop_{"balancer"};
     base::TaskGroup tasks_{loop_};
-    tcp::acceptor listener_;
+    std::list<Door> doors_;
     std::map<std::string, std::shared_ptr<Backend>> backends_;
 };
 
 }  // namespace
+
+std::string balancer_url(Entrance entrance, std::uint16_t port) {
+    return fmt::format("https://127.0.0.{}:{}", int(entrance), port);
+}
 
 base::Result<std::unique_ptr<LoopbackBalancer>> LoopbackBalancer::start(std::uint16_t port,
                                                                         const net::ClientTls& tls) {

@@ -1,6 +1,7 @@
 # The host's side of a worker, and the tunnel to pods.
 sources += files(
   'balancer.cc',
+  'dial_gate.cc',
   'host_facts.cc',
   'host_network.cc',
   'node_credentials.cc',

@@ -100,7 +100,8 @@ base::Status renew_node_certificates(const WorkerView& view) {
 base::Status renew_dns_credentials(const WorkerView& view) {
     const std::string directory = worker_file(kDnsCredentials);
     TRY_VOID(update_file(directory + "/ca.crt", view.cluster.ca));
-    TRY_VOID(update_file(directory + "/kubeconfig", worker_kubeconfig(directory)));
+    TRY_VOID(
+        update_file(directory + "/kubeconfig", worker_kubeconfig(directory, Entrance::kCoreDns)));
     if (view.cluster.revision >= 1)
         return renew_derived(view, hosts::kDnsClientPath, directory + "/node.pem");
     TRY(const std::string own, base::read_file(worker_file("pki/node.pem")));

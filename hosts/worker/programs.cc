@@ -69,7 +69,7 @@ makeIPTablesUtilChains: false
 // The kernel sizes the conntrack table by the host's memory.
 constexpr const char* kProxyConfig = R"(apiVersion: kubeproxy.config.k8s.io/v1alpha1
 kind: KubeProxyConfiguration
-clientConnection: {{kubeconfig: {state}/pki/kubeconfig}}
+clientConnection: {{kubeconfig: {state}/pki/kube-proxy.kubeconfig}}
 mode: nftables
 clusterCIDR: {pods}
 conntrack: {{maxPerCore: 0}}
@@ -184,16 +184,16 @@ ProgramPlan plan_containerd(const WorkerView& view) {
 }
 
 ProgramPlan plan_kubelet(const WorkerView& view) {
-    return {
-        "kubelet",
-        {view.host.program("kubelet"), "--config=" + worker_file("kubelet/config"),
-         "--config-dir=" + active_drop_ins("kubelet"),
-         "--kubeconfig=" + worker_file("pki/kubeconfig"), "--hostname-override=" + view.config.name,
-         "--node-ip=" + view.address, fmt::format("--node-labels={}=true", api::kWorkerLabel)},
-        fill(kKubeletConfig, view.cluster,
-             fmt::arg("runtime", api::json_quote("unix://" + view.config.runtime())),
-             fmt::arg("driver", view.host.uses_systemd_cgroups ? "systemd" : "cgroupfs")),
-        {worker_file("pki")}};
+    return {"kubelet",
+            {view.host.program("kubelet"), "--config=" + worker_file("kubelet/config"),
+             "--config-dir=" + active_drop_ins("kubelet"),
+             "--kubeconfig=" + worker_file("pki/kubelet.kubeconfig"),
+             "--hostname-override=" + view.config.name, "--node-ip=" + view.address,
+             fmt::format("--node-labels={}=true", api::kWorkerLabel)},
+            fill(kKubeletConfig, view.cluster,
+                 fmt::arg("runtime", api::json_quote("unix://" + view.config.runtime())),
+                 fmt::arg("driver", view.host.uses_systemd_cgroups ? "systemd" : "cgroupfs")),
+            {worker_file("pki")}};
 }
 
 ProgramPlan plan_kube_proxy(const WorkerView& view) {
@@ -242,15 +242,17 @@ ProgramPlan plan_flannel(const WorkerView& view) {
         {worker_file("pki")}};
 }
 
-std::string worker_kubeconfig(const std::string& directory) {
+std::string worker_kubeconfig(const std::string& directory, Entrance entrance) {
     return fmt::format(R"(apiVersion: v1
 kind: Config
 current-context: node
 contexts: [{{name: node, context: {{cluster: node, user: node}}}}]
-clusters: [{{name: node, cluster: {{server: "{0}", certificate-authority: {1}/ca.crt}}}}]
+clusters:
+- name: node
+  cluster: {{server: "{0}", tls-server-name: 127.0.0.1, certificate-authority: {1}/ca.crt}}
 users: [{{name: node, user: {{client-certificate: {1}/node.pem, client-key: {1}/node.pem}}}}]
 )",
-                       kBalancerUrl, directory);
+                       balancer_url(entrance, kBalancerPort), directory);
 }
 
 std::string pod_resolv_conf(const WorkerView& view) {

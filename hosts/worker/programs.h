@@ -1,6 +1,7 @@
 #pragma once
 // The command lines and configuration files of upstream's node programs. Pure.
 
+#include "hosts/worker/balancer.h"
 #include "hosts/worker/host_facts.h"
 
 namespace tools {
@@ -37,7 +38,7 @@ ProgramPlan plan_coredns(const WorkerView& view);
 ProgramPlan plan_flannel(const WorkerView& view);
 
 // For the balancer, with ca.crt and node.pem in `directory`.
-std::string worker_kubeconfig(const std::string& directory);
+std::string worker_kubeconfig(const std::string& directory, Entrance entrance);
 std::vector<std::string> nameservers_in(const std::string& resolv_conf);
 // For pods with the DNS policy Default, which cannot reach a resolver on the host's loopback.
 std::string pod_resolv_conf(const WorkerView& view);

@@ -154,7 +154,11 @@ class WorkerService {
 
         view_.resolv_conf = host_resolv_conf();
         TRY_VOID(base::make_directories(std::string(kWorkerDirectory) + "/kubelet.d"));
-        TRY_VOID(update_file(worker_file("pki/kubeconfig"), worker_kubeconfig(worker_file("pki"))));
+        for (const auto& [file, entrance] : {std::pair("pki/kubeconfig", Entrance::kAnyClient),
+                                             {"pki/kubelet.kubeconfig", Entrance::kKubelet},
+                                             {"pki/kube-proxy.kubeconfig", Entrance::kKubeProxy}})
+            TRY_VOID(
+                update_file(worker_file(file), worker_kubeconfig(worker_file("pki"), entrance)));
         return update_file(worker_file("resolv.conf"), pod_resolv_conf(view_));
     }
 
