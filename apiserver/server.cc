@@ -156,6 +156,21 @@ base::Awaitable<void> ApiServer::keep_endpoints() {
         if (auto published = co_await endpoints_->publish(); !published)
             LOG_DEBUG("apiserver", "cannot update the endpoints of the kubernetes Service: {}",
                       published.error().message);
+        if (endpoints_->take_arrival()) spread_clients();
+    }
+}
+
+// A server that starts has no clients, because they keep their connections. So the others send a
+// GOAWAY to each client that watches, and its load balancer chooses again. Its watches move when
+// they time out.
+void ApiServer::spread_clients() {
+    // In a rolling restart, the next server stops within the delay.
+    constexpr base::Millis kDelay{30'000}, kBetweenClients{100};
+    for (base::Millis delay = kDelay; Worker* worker : serving_) {
+        worker->loop_.post([worker, delay, gap = kBetweenClients * std::ssize(serving_)] {
+            if (worker->http_) worker->http_->retire_gradually(delay, gap);
+        });
+        delay += kBetweenClients;
     }
 }
 

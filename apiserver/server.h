@@ -64,6 +64,7 @@ class ApiServer {
     friend class Worker;
 
     base::Awaitable<void> keep_endpoints();
+    void spread_clients();
     base::Awaitable<void> keep_flow_conditions();
     base::Awaitable<void> withdraw_endpoint();
     base::Awaitable<void> stop_workers(base::Millis drain);

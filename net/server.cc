@@ -140,7 +140,7 @@ void ServerConnection::tick(base::SteadyTime now) {
             base::deadline_exceeded("the peer is not reading from the connection"));
     // Such a client would not pass the handshake any more.
     if (peer_ && requires_certificate() && !draining_ && !peer()->verified) return drain();
-    if (lost_trust_ && !retiring_) retire();
+    if ((lost_trust_ || now >= retire_at_) && !retiring_) retire();
     if (active() == 0) {
         const auto limit = served_ ? o.idle_timeout : o.header_timeout;
         if (now - since_ >= limit) {
@@ -498,6 +498,12 @@ void Server::retire() {
     impl_->retiring = true;
     for (const auto& connection : impl_->connections)
         connection->retire();
+}
+
+void Server::retire_gradually(base::Millis delay, base::Millis gap) {
+    auto due = steady_clock::now() + delay;
+    for (const auto& connection : impl_->connections)
+        if (connection->active() > 0) connection->retire_at(std::exchange(due, due + gap));
 }
 
 void Server::begin_drain() {

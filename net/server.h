@@ -186,6 +186,9 @@ class Server {
     // Asks clients to go elsewhere, and serves on until stop(): an HTTP/1.1 connection ends with
     // its next answer, one of HTTP/2 takes no further requests.
     void retire();
+    // Asks the clients that have a request open now to reconnect: the first after `delay`, and one
+    // more for each `gap`. A later call replaces the schedule.
+    void retire_gradually(base::Millis delay, base::Millis gap);
     // Stops accepting and sends GOAWAY. Each connection closes when its exchanges have ended.
     void begin_drain();
     // Calls begin_drain(), lets running exchanges end for up to `drain`, closes all connections,

@@ -131,6 +131,7 @@ class ServerConnection : public TransportOwner,
     void retire() override;
     void close() override { transport_->end(base::cancelled("the server is overloaded")); }
 
+    void retire_at(base::SteadyTime due) { retire_at_ = due; }
     void drain();
     void tick(base::SteadyTime now);
     ServerCore& core() const { return core_; }
@@ -160,6 +161,7 @@ class ServerConnection : public TransportOwner,
     std::unique_ptr<ServerProtocol> protocol_;
     std::string preface_;  // what came before the protocol was known
     base::SteadyTime since_;
+    base::SteadyTime retire_at_ = base::SteadyTime::max();
     bool served_ = false;
     bool lost_trust_ = false;  // the certificate verified earlier on this connection
     bool retiring_ = false;

@@ -98,6 +98,7 @@ base::Task<void> MasterEndpoints::renew() {
 base::Task<MasterEndpoints::Masters> MasterEndpoints::living() {
     CO_TRY(const auto found, co_await read_leases(registry_.store()));
     std::vector<Master> out;
+    std::set<std::int64_t> others;
     for (const auto& kv : found.kvs()) {
         const std::string_view text = std::string_view(kv.key()).substr(kPrefix.size());
         // kube-apiserver expects all servers to have the same port.
@@ -110,7 +111,10 @@ base::Task<MasterEndpoints::Masters> MasterEndpoints::living() {
         Master master{std::string(text.substr(0, colon)), 0};
         std::from_chars(text.data() + colon + 1, text.data() + text.size(), master.port);
         if (master.port != 0) out.push_back(std::move(master));
+        if (kv.lease() != lease_) others.insert(kv.lease());
     }
+    has_arrival_ |= others_ && !std::ranges::includes(*others_, others);
+    others_ = std::move(others);
     std::ranges::sort(out, {}, [](const Master& m) { return std::tie(m.port, m.address); });
     out.erase(std::unique(out.begin(), out.end()), out.end());
     co_return Masters{std::move(out), found.header().revision()};

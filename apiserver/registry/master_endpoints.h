@@ -4,7 +4,10 @@
 // and EndpointSlices that follow from all of these keys. API loop.
 
 #include <cstdint>
+#include <optional>
+#include <set>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "apiserver/registry/registry.h"
@@ -27,6 +30,8 @@ class MasterEndpoints {
     void disable() { is_withdrawn_ = true; }
 
     base::Task<void> publish();
+    // Whether publish() has found another server that has started, or come back, since the last call.
+    bool take_arrival() { return std::exchange(has_arrival_, false); }
     // Takes this server out, when it stops in good order.
     // From then on, publish() does nothing. A repeated call completes an interrupted one.
     base::Task<void> withdraw();
@@ -54,6 +59,8 @@ class MasterEndpoints {
     std::string address_;
     std::uint16_t port_;
     std::int64_t lease_ = 0;
+    std::optional<std::set<std::int64_t>> others_;  // their leases, once they have been read
+    bool has_arrival_ = false;
     bool is_withdrawn_ = false;
 };
 

@@ -31,7 +31,7 @@ foreach name : ['etcd_api', 'etcd_auth', 'member', 'removal', 'leadership', 'kee
     'doctor', 'conditions', 'balancer', 'balancer_programs', 'runbook', 'failure_detectors', 'slow_hosts', 'cluster_spec', 'host_sequences', 'restore_in_place', 'host_changes', 'clocks', 'lineage', 'addresses', 'arbiter',
     'damage', 'empty_disk', 'repair', 'full_disk', 'snapshot', 'import', 'health_metrics', 'etcdctl', 'etcd3', 'grpc_client', 'tls', 'history', 'contract', 'differential', 'others_faults',
     'service_account', 'serving', 'custom_resources', 'upstream_answers', 'controllers', 'stored_format', 'rights', 'security', 'authorization', 'answers', 'long_lists', 'webhooks', 'audit', 'pod_certificates', 'conversion', 'envtest', 'hosts', 'package', 'workloads', 'housekeeping', 'kubelet', 'node_joining', 'worker_node', 'aggregation', 'deletion', 'autoscaling', 'stages', 'scheduler', 'chaos',
-    'role_isolation', 'crash', 'host_safety', 'responses', 'workers', 'docs', 'wire_nodes', 'top', 'monitoring', 'restart', 'shutdown', 'bursts', 'reload',
+    'role_isolation', 'crash', 'host_safety', 'responses', 'workers', 'docs', 'wire_nodes', 'top', 'monitoring', 'restart', 'shutdown', 'spread', 'bursts', 'reload',
     'encryption_file', 'encryption_hosts', 'flow_control', 'handshakes', 'overload', 'sso', 'external_access', 'admission_config', 'admission_scope', 'server_files', 'dual_stack',
     'dual_stack_controllers', 'devices', 'upstream_flags', 'revocation', 'hardening', 'migration', 'migration_systemd', 'egress', 'limits', 'launchers', 'local_cluster', 'simulate',
     'simulate_inputs', 'simulate_model', 'simulate_check', 'simulate_gate', 'simulate_manifests', 'simulate_mutation', 'cluster_run', 'old_objects', 'write_semantics', 'api_surface', 'emulation',
