@@ -12,7 +12,6 @@ namespace {
 constexpr double kHighCores = 0.3;
 constexpr std::size_t kHighMemoryPercent = 80;
 constexpr std::size_t kCriticalMemoryPercent = 92;
-constexpr std::size_t kHighReconnects = 10;
 constexpr std::size_t kHighWriteBytes = 8 << 20;
 // 20,000 objects per second, after a burst of 100,000.
 constexpr std::chrono::microseconds kPerSyncedObject{50};
@@ -27,7 +26,6 @@ constexpr auto kOverloadRules = std::to_array<OverloadRule>({
     {Action::kTightenFanOut, "tighten_fan_out", &Pressure::cpu, Severity::kCritical},
     {Action::kPaceLargeWrites, "pace_large_writes", &Pressure::writes, Severity::kHigh},
     {Action::kBatchSyncs, "batch_syncs", &Pressure::syncs, Severity::kHigh},
-    {Action::kFavorHandshakes, "favor_handshakes", &Pressure::reconnects, Severity::kHigh},
     {Action::kLimitNodeQueue, "limit_node_queue", &Pressure::memory, Severity::kHigh},
     {Action::kShedBacklog, "shed_backlog", &Pressure::memory, Severity::kHigh},
     {Action::kRejectHeavyWriters, "reject_heavy_writers", &Pressure::memory, Severity::kHigh},
@@ -53,10 +51,6 @@ std::size_t memory_target(std::size_t limit) {
 Severity memory_severity(std::size_t used, std::size_t limit) {
     if (used > limit / 100 * kCriticalMemoryPercent) return Severity::kCritical;
     return used > memory_target(limit) ? Severity::kHigh : Severity::kNone;
-}
-
-Severity reconnect_severity(std::size_t kubelets_per_second) {
-    return kubelets_per_second >= kHighReconnects ? Severity::kHigh : Severity::kNone;
 }
 
 Severity write_severity(std::size_t bytes_per_second) {

@@ -12,11 +12,10 @@ namespace base::overload {
 enum class Severity : std::uint8_t { kNone, kHigh, kCritical };
 
 struct Pressure {
-    Severity cpu = Severity::kNone;         // of one worker
-    Severity memory = Severity::kNone;      // of the process
-    Severity reconnects = Severity::kNone;  // of kubelets
-    Severity writes = Severity::kNone;      // of large request bodies, to the process
-    Severity syncs = Severity::kNone;       // of changes, on one controller
+    Severity cpu = Severity::kNone;     // of one worker
+    Severity memory = Severity::kNone;  // of the process
+    Severity writes = Severity::kNone;  // of large request bodies, to the process
+    Severity syncs = Severity::kNone;   // of changes, on one controller
 };
 
 // `cores` is the worker's CPU usage. A saturated worker is never idle, even if it gets less.
@@ -24,7 +23,6 @@ Severity cpu_severity(double cores, bool is_saturated);
 Severity memory_severity(std::size_t used, std::size_t limit);
 // The most that may be in use without pressure.
 std::size_t memory_target(std::size_t limit);
-Severity reconnect_severity(std::size_t kubelets_per_second);
 Severity write_severity(std::size_t bytes_per_second);
 
 // Measures the pressure on one controller. Pure; one thread.
@@ -43,7 +41,6 @@ enum class Action : std::uint8_t {
     kTightenFanOut,
     kPaceLargeWrites,
     kBatchSyncs,
-    kFavorHandshakes,
     kLimitNodeQueue,
     kShedBacklog,
     kRejectHeavyWriters,

@@ -90,7 +90,6 @@ Limits::Limits(const Options& settings)
 void Limits::tick() {
     memory.tick();
     fan_out.lock()->forget_idle(base::steady_now());
-    kubelet_connections.tick();
     large_body_bytes.tick();
 }
 
@@ -150,10 +149,6 @@ FairQueue::NodePtr FlowControl::health_check_leaf(net::Connection& connection,
 void FlowControl::note_address(const std::string& address, const Usage& of) {
     const std::string_view tenant = tenant_of(of.user);
     limits_.last_tenants.put(address, std::string(tenant), tenant.size());
-    if (!of.user.starts_with("system:node:")) return;
-    limits_.kubelet_connections.add(1);
-    // Their heartbeats are waiting for these handshakes.
-    if (take(Action::kFavorHandshakes, pressure())) handshakes_->set_weight(kNodeInputWeight);
 }
 
 base::AccountPtr FlowControl::add_connection(std::weak_ptr<net::Connection> connection,
@@ -233,7 +228,6 @@ void FlowControl::tick() {
     memory_.check(now);
     if (!is_checking_requests_) check_requests();
     request_log_.tick();
-    if (!applies(Action::kFavorHandshakes, pressure())) handshakes_->set_weight(kHandshakeWeight);
     for (const auto& [name, level] : priorities_.levels())
         level->retry_after.tick();
     reads_.publish();
@@ -248,7 +242,6 @@ Pressure FlowControl::pressure() const {
     using namespace base::overload;
     return {.cpu = cpu_severity(cores_, loop_.is_saturated()),
             .memory = memory_.severity(),
-            .reconnects = reconnect_severity(limits_.kubelet_connections.rate()),
             .writes = write_severity(limits_.large_body_bytes.rate())};
 }
 

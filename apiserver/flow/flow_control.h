@@ -59,7 +59,6 @@ struct Limits {
     base::Guarded<FanOut> fan_out;
     MemoryBudget memory;
     base::SharedCache<std::string> last_tenants{4 << 20};  // by address
-    PerSecond kubelet_connections;
     PerSecond large_body_bytes;
 };
 

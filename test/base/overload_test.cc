@@ -22,7 +22,6 @@ Actions actions_under(const Pressure& pressure) {
 TEST(Overload, AnIdleServerTakesNoAction) {
     EXPECT_EQ(actions_under({.cpu = cpu_severity(0.1, false),
                              .memory = memory_severity(100 << 20, 1 << 30),
-                             .reconnects = reconnect_severity(1),
                              .writes = write_severity(1 << 20),
                              .syncs = SyncLoad().add(5000, {})}),
               Actions());
