@@ -149,6 +149,12 @@ class Connection::Link final : public net::TransportOwner,
     }
 
     bool has_ended() const { return error_.has_value(); }
+    bool is_open() const { return open_; }
+    // It will close itself after its handshake.
+    void make_surplus() {
+        draining_ = true;
+        expires_ = fleet_.now() + kHandshakeTimeout;
+    }
 
     // False, with `request` unchanged, if the link takes no more requests.
     bool submit(const std::vector<nghttp2_nv>& headers, Request* request, Receiver* receiver) {
@@ -164,7 +170,7 @@ class Connection::Link final : public net::TransportOwner,
         const auto now = fleet_.now();
         if (dialed_ && now - *dialed_ > kHandshakeTimeout)
             end(base::unavailable("the TLS handshake timed out"));
-        else if (draining_ && open_streams() == 0)
+        else if (open_ && draining_ && open_streams() == 0)
             end(base::unavailable("the connection is drained"));
         else if (open_ && !check_alive(now, transport_->last_read(), kPingInterval, kPingTimeout))
             end(base::unavailable("the server did not respond to a PING"));
@@ -183,6 +189,7 @@ class Connection::Link final : public net::TransportOwner,
 
   private:
     bool dial(X509* certificate) {
+        if (fleet_.now() > expires_) end(base::unavailable("the TLS handshake timed out"));
         if (has_ended()) return false;
         dialed_ = fleet_.now();
         socket_.async_connect(fleet_.server_address, [self = shared_from_this(), certificate](
@@ -211,7 +218,7 @@ class Connection::Link final : public net::TransportOwner,
     void on_data(std::string_view bytes) override {
         fleet_.stats.received_bytes += std::ssize(bytes);
         if (const auto status = receive(bytes); !status) return end(status.error());
-        if (finished()) on_eof();
+        if (finished() || (draining_ && open_streams() == 0)) on_eof();
     }
     void on_eof() override { end(base::unavailable("the server closed the connection")); }
     void on_end(const base::Error& why) override { end(base::unavailable(why.message)); }
@@ -224,7 +231,8 @@ class Connection::Link final : public net::TransportOwner,
     Fleet& fleet_;
     net::Transport::Socket socket_;  // until it is connected
     std::shared_ptr<net::Transport> transport_;
-    std::optional<base::SteadyTime> dialed_;  // set while it holds a handshake slot
+    std::optional<base::SteadyTime> dialed_;              // set while it holds a handshake slot
+    base::SteadyTime expires_ = base::SteadyTime::max();  // if it has no slot by then
     std::optional<base::Error> error_;
     bool open_ = false;
     bool draining_ = false;
@@ -250,11 +258,15 @@ void Connection::start(Request request, Receiver* receiver) {
             "content-type",
             request.method == "PATCH" ? "application/strategic-merge-patch+json" : kProtobufType));
     if (request.accepts_gzip) headers.push_back(net::h2_field("accept-encoding", "gzip"));
-    for (const auto& link : links_)
-        if (link->submit(headers, &request, receiver)) return;
+    const auto taker = std::ranges::find_if(
+        links_, [&](const auto& link) { return link->submit(headers, &request, receiver); });
+    const bool is_waiting = taker != links_.end();
+    if (is_waiting && (*taker)->is_open()) return;
     std::erase_if(links_, [](const auto& link) { return link->has_ended(); });
     links_.push_back(std::make_shared<Link>(fleet_));
     links_.back()->connect(certificate_);
+    // Go's transport dials for each request that finds no open connection, and keeps one of them.
+    if (is_waiting) return links_.back()->make_surplus();
     const bool submitted = links_.back()->submit(headers, &request, receiver);
     CHECK(submitted, "a new connection takes a request");
 }

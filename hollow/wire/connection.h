@@ -94,7 +94,7 @@ class Connection {
     Fleet& fleet_;
     X509* certificate_;
     std::string_view user_agent_;
-    // More than one only while an old one drains or the first is full.
+    // More than one only while they connect, an old one drains or the first is full.
     std::vector<std::shared_ptr<Link>> links_;
     bool closed_ = false;
 };
