@@ -5,6 +5,9 @@
 #include <boost/json/serialize.hpp>
 
 #include "api/codec/json.h"
+#include "api/proto/core_v1_pod.pb.h"
+#include "api/shared_spec.h"
+#include "kinds/core/pod_cells.h"
 #include "kinds/kind_rules.h"
 #include "schema/custom_resource.h"
 
@@ -54,6 +57,15 @@ std::string table_row(const api::ResourceInfo& resource, const api::Message& obj
     else if (options.include_object != "None")
         shown = partial_metadata_json(object, options.version);
     return row_of(rules_of(resource).cells(resource, object, CellContext{options.now}), shown);
+}
+
+std::string pod_table_row(std::string_view message, const TableOptions& options) {
+    const auto& pods = api::resource_of<api::core::Pod>();
+    const auto pod = options.include_object == "Object"
+                         ? api::decode_shared(pods.prototype(), message)
+                         : api::decode_shared(pods.prototype(), pod_outline(message));
+    CHECK(pod != nullptr);
+    return table_row(pods, *pod, options);
 }
 
 std::string custom_table_row(const api::ResourceInfo& resource, std::string_view json,

@@ -27,6 +27,8 @@ std::string table_begin(const api::ResourceInfo& resource, std::string_view list
                         const TableOptions& options);
 std::string table_row(const api::ResourceInfo& resource, const api::Message& object,
                       const TableOptions& options);
+// The same for a pod, from its well-formed message. Most of its spec is not decoded.
+std::string pod_table_row(std::string_view message, const TableOptions& options);
 // The same for a custom resource, from its JSON as a response has it.
 std::string custom_table_row(const api::ResourceInfo& resource, std::string_view json,
                              const TableOptions& options);

@@ -59,9 +59,12 @@ ListFormat table_format(const RequestContext& context, const ListPage& page) {
             kinds::table_begin(*resource, boost::json::serialize(list_meta(page)), options), ",",
             std::string(kinds::kTableEnd),
             [resource, options](const Cached& item, std::string* out) {
-                *out += resource->custom != nullptr
-                            ? kinds::custom_table_row(*resource, *item.json(), options)
-                            : kinds::table_row(*resource, *item.object(), options);
+                if (resource->custom != nullptr)
+                    *out += kinds::custom_table_row(*resource, *item.json(), options);
+                else if (resource == &api::resource_of<api::core::Pod>())
+                    *out += kinds::pod_table_row(item.message(), options);
+                else
+                    *out += kinds::table_row(*resource, *item.object(), options);
                 return base::Status();
             }};
 }

@@ -4,6 +4,7 @@
 
 #include <map>
 
+#include "api/codec/wire.h"
 #include "api/pod.h"
 #include "api/proto/core_v1_pod.pb.h"
 #include "kinds/core/pod_cells.h"
@@ -96,7 +97,41 @@ void look_at_containers(const core::Pod& pod, Summary* s) {
     s->reason = holds(pod, "Ready") ? "Running" : "NotReady";
 }
 
+std::string spec_outline(std::string_view spec) {
+    std::string out;
+    for (api::wire::Field field; api::wire::take_field(&spec, &field);) {
+        switch (field.number) {
+            case core::PodSpec::kContainersFieldNumber:
+                api::wire::append_field(&out, field.number, "");
+                break;
+            case core::PodSpec::kInitContainersFieldNumber: {
+                std::string container;
+                for (api::wire::Field part; api::wire::take_field(&field.bytes, &part);)
+                    if (part.number == core::Container::kNameFieldNumber ||
+                        part.number == core::Container::kRestartPolicyFieldNumber)
+                        api::wire::append_field(&container, part.number, part.bytes);
+                api::wire::append_field(&out, field.number, container);
+                break;
+            }
+            case core::PodSpec::kNodeNameFieldNumber:
+            case core::PodSpec::kReadinessGatesFieldNumber:
+                api::wire::append_field(&out, field.number, field.bytes);
+        }
+    }
+    return out;
+}
+
 }  // namespace
+
+std::string pod_outline(std::string_view pod) {
+    std::string out;
+    for (api::wire::Field field; api::wire::take_field(&pod, &field);)
+        if (field.number == core::Pod::kSpecFieldNumber)
+            api::wire::append_field(&out, field.number, spec_outline(field.bytes));
+        else
+            api::wire::append_field(&out, field.number, field.bytes);
+    return out;
+}
 
 Cells pod_cells(const core::Pod& pod, const CellContext& context) {
     Summary s;

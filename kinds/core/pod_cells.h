@@ -11,5 +11,7 @@ class Pod;
 namespace kinds {
 
 Cells pod_cells(const api::core::Pod& pod, const CellContext& context);
+// The serialized pod without the parts of its spec that pod_cells() does not read.
+std::string pod_outline(std::string_view pod);
 
 }  // namespace kinds

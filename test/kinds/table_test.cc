@@ -51,6 +51,13 @@ TEST(Table, CellsAreUpstreams) {
         const auto t = table(*resource, {m});
         EXPECT_EQ(t.at("rows").at(0).at("cells"), json::parse(cells))
             << json::serialize(t.at("rows").at(0).at("cells"));
+        if (resource->kind != "Pod") continue;
+        for (const char* include : {"", "None", "Object"}) {
+            auto with = options();
+            with.include_object = include;
+            EXPECT_EQ(kinds::pod_table_row(m->SerializeAsString(), with),
+                      kinds::table_row(*resource, *m, with));
+        }
     }
     EXPECT_GT(cases.size(), 30U);
 }
