@@ -3,6 +3,7 @@
 #include <isa-l/crc.h>
 #include <isa-l/igzip_lib.h>
 
+#include <algorithm>
 #include <array>
 #include <memory>
 
@@ -16,12 +17,31 @@ namespace {
 // The head and the tail of a list do not repay setting up a compressor.
 constexpr std::size_t kMinCompressedBytes = 256;
 
-// RFC 1951, section 3.2.4. `plain` is shorter than 64 KiB.
-std::string stored_block(std::string_view plain) {
-    std::string out(1, '\0');
-    base::append_le(&out, static_cast<std::uint16_t>(plain.size()));
-    base::append_le(&out, static_cast<std::uint16_t>(~plain.size()));
-    return out.append(plain);
+// Only a large object makes a piece this long. It is often a Helm release or another archive.
+constexpr std::size_t kMinSampledBytes = 128 << 10, kSampleBytes = 2 << 10;
+
+// RFC 1951, section 3.2.4.
+std::string stored_blocks(std::string_view plain) {
+    constexpr std::size_t kHeaderBytes = 5;
+    std::string out;
+    out.reserve(plain.size() + (plain.size() / UINT16_MAX + 1) * kHeaderBytes);
+    for (std::size_t at = 0; at < plain.size(); at += UINT16_MAX) {
+        const std::string_view block = plain.substr(at, UINT16_MAX);
+        out += '\0';
+        base::append_le(&out, static_cast<std::uint16_t>(block.size()));
+        base::append_le(&out, static_cast<std::uint16_t>(~block.size()));
+        out += block;
+    }
+    return out;
+}
+
+// Compressing such text takes as long as all the rest of a response, and saves under a third.
+bool is_incompressible(std::string_view plain) {
+    if (plain.size() < kMinSampledBytes) return false;
+    return std::ranges::all_of(std::array{1U, 2U, 3U}, [&](std::size_t quarter) {
+        const std::string_view sample = plain.substr(plain.size() / 4 * quarter, kSampleBytes);
+        return Gzip::compress(sample).size() > kSampleBytes * 2 / 3;
+    });
 }
 
 struct Compressor {
@@ -33,8 +53,7 @@ struct Compressor {
 }  // namespace
 
 std::string Gzip::compress(std::string_view plain) {
-    if (plain.empty()) return {};
-    if (plain.size() < kMinCompressedBytes) return stored_block(plain);
+    if (plain.size() < kMinCompressedBytes || is_incompressible(plain)) return stored_blocks(plain);
     CHECK(plain.size() <= UINT32_MAX);
     thread_local const auto kCompressor = std::make_unique<Compressor>();
     auto& [stream, state, output] = *kCompressor;

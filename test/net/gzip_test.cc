@@ -2,6 +2,7 @@
 
 #include <gtest/gtest.h>
 
+#include "base/bytes.h"
 #include "base/random.h"
 
 namespace net {
@@ -23,6 +24,12 @@ TEST(Gzip, IndependentPiecesMakeOneStream) {
     EXPECT_FALSE(gunzip(stream, plain.size()).has_value());
     EXPECT_EQ(gunzip_prefix(stream.substr(0, 1000), 100), plain.substr(0, 100));
     EXPECT_TRUE(gunzip(stream + gzip.trailer(), plain.size()).value() == plain);
+}
+
+TEST(Gzip, StoresALongPieceOnlyIfNoPartOfItCompresses) {
+    const std::string archive = base::base64_encode(base::random_bytes(150'000));
+    EXPECT_GT(Gzip::compress(archive).size(), archive.size());
+    EXPECT_LT(Gzip::compress(archive + std::string(archive.size(), 'a')).size(), archive.size());
 }
 
 }  // namespace
