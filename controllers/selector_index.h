@@ -16,7 +16,7 @@
 
 namespace controllers {
 
-// Under pressure, how long progress in a rollout of so many pods waits for more of it.
+// How long progress in a rollout of so many pods waits for more of it.
 inline base::Millis time_between_progress(std::size_t pods) {
     return api::batch_delay(20 * pods);
 }

@@ -165,11 +165,8 @@ base::Task<void> ReplicaController::report(std::string key, api::ObjectPtr owner
     const auto change = compare_status(status_of(*owner, status), status, wish.replicas);
     if (change == StatusChange::kNone) co_return base::Status();
     const auto steady_now = base::steady_now();
-    // A status write, with the syncs that it causes, counts as a visit to so many objects.
-    constexpr std::size_t kObjectsPerWrite = 1000;
     const auto until = quiet_until_[key];
-    if (change == StatusChange::kProgress && steady_now < until &&
-        queue().must_batch(kObjectsPerWrite)) {
+    if (change == StatusChange::kProgress && steady_now < until) {
         queue().add_after(key, std::chrono::ceil<base::Millis>(until - steady_now));
         co_return base::Status();
     }
