@@ -9,6 +9,7 @@
 #include <memory>
 #include <sstream>
 #include <thread>
+#include <utility>
 #include <vector>
 
 #include "base/account.h"
@@ -37,18 +38,23 @@ void collapse_heap_and_code() {
     }
 }
 
-[[noreturn]] void collapse_while_busy() {
+[[noreturn]] void tend_heap(bool may_collapse) {
     constexpr double kBusyCores = 0.1;
     constexpr double kOwnShare = 0.02;
+    constexpr double kLongestPause = 5;
     init_thread("huge-pages");
     std::size_t heap_then = 0;
-    for (double before = 0, seconds = 1;;) {
+    for (double before = 0, seconds = 1, cores = 0;;) {
         std::this_thread::sleep_for(std::chrono::duration<double>(seconds));
         const double used = static_cast<double>(std::clock()) / CLOCKS_PER_SEC;
         const double own = std::chrono::duration<double>(thread_cpu_time()).count();
+        const double cores_then = std::exchange(cores, (used - before) / seconds);
+        // jemalloc returns the free pages of a thread's arena only while that thread allocates.
+        if (cores_then * kLongestPause >= kBusyCores && cores < cores_then / 2)
+            release_free_memory();
         // Starting up takes less than a CPU-second, and does not count as load.
-        const bool may_run = used - before >= kBusyCores * seconds && own < (used - 1) * kOwnShare;
-        seconds = used - before >= kBusyCores ? 1 : 5;
+        const bool may_run = may_collapse && cores >= kBusyCores && own < (used - 1) * kOwnShare;
+        seconds = used - before >= kBusyCores ? 1 : kLongestPause;
         before = used;
         // A pass reads the whole page map, and finds little unless the heap has grown.
         const std::size_t heap = may_run ? anonymous_memory_bytes() : heap_then;
@@ -85,8 +91,8 @@ std::size_t collapse_resident_blocks(void* begin, std::size_t bytes) {
 void use_huge_pages_when_busy() {
     // MADV_COLLAPSE itself ignores this setting.
     const auto setting = read_file("/sys/kernel/mm/transparent_hugepage/enabled");
-    if (!setting || setting->find("[never]") != std::string::npos) return;
-    if (uses_jemalloc()) std::thread(collapse_while_busy).detach();
+    const bool may_collapse = setting && setting->find("[never]") == std::string::npos;
+    if (uses_jemalloc()) std::thread(tend_heap, may_collapse).detach();
 }
 
 }  // namespace base

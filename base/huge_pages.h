@@ -15,8 +15,9 @@ inline constexpr std::size_t kHugePageBytes = 2 << 20;
 std::size_t collapse_resident_blocks(void* begin, std::size_t bytes);
 
 // Starts a thread that converts the heap and the program's code while the process is busy, for at
-// most 2% of the process's CPU time. It inherits the caller's signal mask, and never ends. Does
-// nothing if the host has disabled huge pages, or without jemalloc, as under a sanitizer.
+// most 2% of the process's CPU time. When a burst of work ends, it returns free pages to the
+// kernel, also if the host has disabled huge pages. It inherits the caller's signal mask, and never
+// ends. Does nothing without jemalloc, as under a sanitizer.
 void use_huge_pages_when_busy();
 
 }  // namespace base
