@@ -3,12 +3,13 @@
 
 Scenarios:
   small     one member, 200 nodes
+  threads   the same with the 15 API workers of a host with 16 cores
   upstream  the same load on etcd, kube-apiserver, kube-controller-manager and kube-scheduler
   large     one member, 4,900 nodes
   failover  three members behind HAProxy, 1,000 nodes; the leader is killed during churn
   workers   CPU-bound reads with one API worker, then with two
 
-Phases of small, upstream and large, after the nodes have joined:
+Phases of small, threads, upstream and large, after the nodes have joined:
   idle      heartbeats only
   pods      Deployments with 30 pods a node start
   steady    heartbeats only, with those pods
@@ -37,7 +38,8 @@ from bench.cluster_run import Run
 from harness import Failure
 
 SOURCE = pathlib.Path(__file__).resolve().parents[1]
-NODES = {"small": 200, "upstream": 200, "large": 4900, "failover": 1000, "workers": 200}
+MANY_WORKERS = 15  # the default on 16 cores
+NODES = {"small": 200, "threads": 200, "upstream": 200, "large": 4900, "failover": 1000, "workers": 200}
 PHASES = ["idle", "pods", "steady", "churn", "relist", "restart"]
 
 
@@ -127,7 +129,8 @@ def planned_runs(options: argparse.Namespace) -> Iterator[tuple[str, str, list[s
             for phase in options.phases:
                 if (scenario, phase) != ("upstream", "restart"):
                     phases += ["settle", phase] if phase in ("idle", "steady") else [phase]
-            yield scenario, scenario, phases, [] if scenario == "upstream" else options.set
+            own = [f"api-workers: {MANY_WORKERS}"] if scenario == "threads" else []
+            yield scenario, scenario, phases, [] if scenario == "upstream" else [*options.set, *own]
 
 
 def new_result(name: str, scenario: str, settings: list[str], options: argparse.Namespace) -> Json:

@@ -2,4 +2,5 @@ grpc_echo = executable('grpc_echo', 'grpc_echo.cc', dependencies: net_dep, build
 floors = executable('floors', 'floors.cc', dependencies: base_dep, build_by_default: false)
 api_load = executable('api_load', 'api_load.cc', dependencies: [dep_jemalloc, net_dep, dep_cli], build_by_default: false)
 flood = executable('flood', 'flood.cc', dependencies: [dep_jemalloc, net_dep, dep_cli], override_options: cold, build_by_default: false)
+balancers = executable('balancers', 'balancers.cc', dependencies: hosts_dep, override_options: cold, build_by_default: false)
 subdir('micro')

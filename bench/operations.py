@@ -82,7 +82,9 @@ def operator_token(api: Api) -> str:
     return str(json.loads(response)["status"]["token"])
 
 
-def measure(is_upstream: bool, directory: pathlib.Path, options: argparse.Namespace) -> Costs:
+def measure(workers: int | None, directory: pathlib.Path, options: argparse.Namespace) -> Costs:
+    """Measures Coxswain with so many API workers, or upstream."""
+    is_upstream = workers is None
     is_production = options.setup == "production"
     settings, members = (production_settings(directory), 3) if is_production else ({}, 1)
     plane: Coxswain | Upstream
@@ -90,7 +92,8 @@ def measure(is_upstream: bool, directory: pathlib.Path, options: argparse.Namesp
         plane = Upstream(options.kubernetes, options.etcd, directory)
         plane.members, plane.api_flags = members, [f"--{key}={value}" for key, value in settings.items()]
     else:
-        plane = Coxswain(options.bin, directory, members, [f'{key}: "{value}"' for key, value in settings.items()])
+        lines = [f'{key}: "{value}"' for key, value in settings.items()] + [f"api-workers: {workers}"]
+        plane = Coxswain(options.bin, directory, members, lines)
         plane.flags = [flag for flag in plane.flags if flag != "--haproxy"]
     load, crd = str(directory / "load"), route_crd()
     run("go", "build", "-C", cluster.SOURCE / "bench/operations_load", "-buildvcs=false", "-o", load)
@@ -138,22 +141,36 @@ def report(ours: Costs, theirs: Costs, chart: pathlib.Path) -> None:
     print(f"Chart: {chart}")
 
 
+def report_workers(one: Costs, many: Costs) -> None:
+    print(f"| One API worker; {cluster.MANY_WORKERS} | CPU (µs) | PSS (MB) |\n|---|---|---|")
+    for (name, a), b in zip(one.items(), many.values(), strict=True):
+        print(f"| {name} | {a.cpu_us:,.0f}; {b.cpu_us:,.0f} | {a.memory_mb:,.0f}; {b.memory_mb:,.0f} |")
+    ratios = [many[name].memory_mb / cost.memory_mb for name, cost in one.items()]
+    print(
+        f"\nMemory with {cluster.MANY_WORKERS} workers over one: {ratios[-1]:.2f} at the end, {max(ratios):.2f} at most\n"
+    )
+
+
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--setup", choices=["plain", "production"], default="plain", help="(default: %(default)s)")
     parser.add_argument("--scale", type=float, default=1, help="multiplies all counts")
+    parser.add_argument("--without-upstream", action="store_true", help="only compare one API worker with many")
     parser.add_argument("--plot", type=cluster.absolute, default=cluster.SOURCE / "build/operations.svg")
     cluster.add_programs(parser)
     options = parser.parse_args()
-    cluster.require(parser, options.bin / "coxctl", options.etcd, options.kubernetes / "kube-apiserver")
+    peers = [] if options.without_upstream else [options.etcd, options.kubernetes / "kube-apiserver"]
+    cluster.require(parser, options.bin / "coxctl", *peers)
     # An exception, unlike the default action, stops the clusters.
     signal.signal(signal.SIGTERM, signal.default_int_handler)
     costs = []
-    for is_upstream in (False, True):
-        print(f"measuring {'upstream' if is_upstream else 'Coxswain'}", file=sys.stderr)
+    for workers in (1, cluster.MANY_WORKERS, None)[: 2 if options.without_upstream else 3]:
+        print(f"measuring {f'Coxswain with api-workers: {workers}' if workers else 'upstream'}", file=sys.stderr)
         with tempfile.TemporaryDirectory(prefix="coxswain-bench-") as directory:
-            costs.append(measure(is_upstream, pathlib.Path(directory), options))
-    report(costs[0], costs[1], options.plot)
+            costs.append(measure(workers, pathlib.Path(directory), options))
+    report_workers(costs[0], costs[1])
+    if not options.without_upstream:
+        report(costs[0], costs[2], options.plot)
 
 
 if __name__ == "__main__":

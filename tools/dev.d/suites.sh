@@ -14,7 +14,7 @@ run_suite() {
     need $needs
     case $command/$name in
         */facts | */libraries | */metrics-server | */micro | */packages | */toolchains) ;;
-        bench/*) need @clients; release bin bench/{api_load,flood,floors,grpc_echo} ;;
+        bench/*) need @clients; release bin bench/{api_load,balancers,flood,floors,grpc_echo} ;;
         *) need @clients; release ;;
     esac
     [[ ${program:=$name.py} != *.py ]] || exec python3 "$directory/$program" "$@"
