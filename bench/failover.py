@@ -35,10 +35,9 @@ HEADER = """| Path | Event | Moved nodes | Handshakes for each | Failed requests
 
 
 @contextlib.contextmanager
-def running(*command: object, log: pathlib.Path) -> Iterator[subprocess.Popen[str]]:
-    with log.open("w") as errors:
-        words = [str(word) for word in command]
-        process = subprocess.Popen(words, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=errors, text=True)
+def running(*command: object, stderr: int | None = None) -> Iterator[subprocess.Popen[str]]:
+    words = [str(word) for word in command]
+    process = subprocess.Popen(words, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=stderr, text=True)
     try:
         yield process
     finally:
@@ -82,10 +81,10 @@ def heartbeat_shares(members: list[Api]) -> str:
 
 def measure(path: str, plane: Coxswain, nodes: Nodes, members: list[Api], options: argparse.Namespace) -> None:
     @contextlib.contextmanager
-    def event(name: str) -> Iterator[None]:
+    def event(name: str, running_members: int = len(members)) -> Iterator[None]:
         first = len(nodes.reports) - 1
         yield
-        shares = heartbeat_shares(members[:-1] if name == "A killed member" else members)
+        shares = heartbeat_shares(members[:running_members])
         nodes.settle(0)
         reports = nodes.reports[first:]
         moved, handshakes, failures = (
@@ -94,7 +93,7 @@ def measure(path: str, plane: Coxswain, nodes: Nodes, members: list[Api], option
         longest_s = max(report["longest_renewal_ms"] for report in reports[1:]) / 1000
         each = f"{handshakes / moved:.2f}" if moved else ""
         print(f"| {path} | {name} | {moved} | {each} | {failures} | {longest_s:.2f} | {shares} |", flush=True)
-        if failures and name != "A killed member":
+        if failures:
             print("The last failure:", reports[-1]["last_failure"], file=sys.stderr)
 
     nodes.settle(LEASE_PERIOD_S)
@@ -107,7 +106,7 @@ def measure(path: str, plane: Coxswain, nodes: Nodes, members: list[Api], option
     # Each member starts after 35 s at most, and moves ten clients in a second.
     with event("The clients spread again"):
         time.sleep(35 + options.nodes * 2 / 3 / 10 + LEASE_PERIOD_S)
-    with event("A killed member"):
+    with event("A killed member", len(members) - 1):
         plane.command("kill-member", f"m{len(members)}")
         nodes.settle(LEASE_PERIOD_S)
 
@@ -123,11 +122,11 @@ def run_path(path: str, directory: pathlib.Path, options: argparse.Namespace) ->
         if path == "workers":
             addresses = (server.removeprefix("https://") for server in servers)
             command = options.balancers, options.nodes, access.server_ca, *addresses
-            output = stack.enter_context(running(*command, log=directory / "balancers.log")).stdout
+            output = stack.enter_context(running(*command, stderr=subprocess.DEVNULL)).stdout
             assert output
             urls = [output.readline().strip() for _ in urls]
         flags = f"-server-ca={access.server_ca}", f"-client-ca={access.client_ca_pair}"
-        load = stack.enter_context(running(directory.parent / "kubelets", *flags, log=pathlib.Path("/dev/stderr")))
+        load = stack.enter_context(running(directory.parent / "kubelets", *flags))
         members = [Access(url, access.server_ca, "", access.admin_pair).client() for url in servers]
         measure(path, plane, Nodes(load, urls), members, options)
 

@@ -69,10 +69,11 @@ void expect_as_reflected(const Message& m) {
         EXPECT_EQ(f.is_set(m), f.size(m) > 0);
         if (f.map) expect_map_as_reflected(m, f);
         if (f.map || !f.is_set(m)) continue;
-        if (f.message != nullptr)
+        if (f.message != nullptr) {
             EXPECT_EQ(&f.messages(m)[0], &r.GetRepeatedMessage(m, f.field, 0));
-        else if (f.cpp_type == FieldDescriptor::CPPTYPE_STRING)
+        } else if (f.cpp_type == FieldDescriptor::CPPTYPE_STRING) {
             EXPECT_EQ(f.texts(m)[0], r.GetRepeatedString(m, f.field, 0));
+        }
     }
     EXPECT_EQ(api::codec::is_empty(m, api::codec::type_info(m)), m.ByteSizeLong() == 0);
 }

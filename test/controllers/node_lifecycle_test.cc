@@ -157,7 +157,7 @@ TEST_F(NodeLifecycleTest, NodesThatWaitToBeHeardStayReady) {
         controller->start();
         for (int second = 0; second < kNodes - 1 + 10; ++second) {
             (void)co_await base::sleep_for(base::Millis(1000));
-            if (second == kNodes - 1) EXPECT_EQ(marked, std::set<std::string>());
+            EXPECT_TRUE(second != kNodes - 1 || marked.empty());
             for (int i = second % 10; i <= std::min(second, kNodes - 2); i += 10) {
                 const auto next = api::copy(*leases[i]);
                 *next->mutable_spec()->mutable_renewtime() = api::to_micro_time(api::wall_now());
