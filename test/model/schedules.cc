@@ -350,7 +350,26 @@ void Schedules::give(Move& move, std::uint8_t id, Input input) {
         all.insert(all.end(), outcome.sent.begin(), outcome.sent.end());
         state.under_way = list_of(all);
     }
-    if (is_judged && !move.taken.violation) judge(move, id, input, outcome);
+    if (is_judged && !move.taken.violation) judge_once(move, id, input, outcome);
+}
+
+// Most states of the group differ only in what the invariants do not read.
+void Schedules::judge_once(Move& move, std::uint8_t id, Input input, const Outcome& outcome) {
+    if (!outcome.reads.empty() || outcome.gives_up || limit_of(input) == kChanges)
+        return judge(move, id, input, outcome);
+    State& state = move.state;
+    std::array<std::uint64_t, 4 + State::kMaxMembers> read{
+        state.judge, id, input.kind,
+        input.is_message() ? members_.message(input.value).committed.index.value() : 0};
+    for (std::uint8_t i = 0; i < size_; ++i)
+        read[4 + i] = members_.summary(state.members[i]).judged;
+    const std::uint64_t key = hash_of({reinterpret_cast<const char*>(&read), sizeof read});
+    if (const auto known = passed_.find(key); known != passed_.end()) {
+        state.judge = known->second;
+        return;
+    }
+    judge(move, id, input, outcome);
+    if (!move.taken.violation) passed_.emplace(key, state.judge);
 }
 
 void Schedules::judge(Move& move, std::uint8_t id, Input input, const Outcome& outcome) {

@@ -7,6 +7,7 @@
 // unless its disk stalls: then each write ends as a later event.
 
 #include <array>
+#include <boost/container/small_vector.hpp>
 #include <optional>
 #include <string>
 #include <vector>
@@ -73,7 +74,8 @@ class Schedules {
     std::size_t member_states() const { return members_.size(); }
 
   private:
-    using Messages = std::vector<Id>;
+    // Each step copies one.
+    using Messages = boost::container::small_vector<Id, 16>;
     // One call of take().
     struct Move {
         State& state;
@@ -98,6 +100,7 @@ class Schedules {
     void take_forced_steps(Move& move);
     void move_message(Move& move, const Step& step);
     void give(Move& move, std::uint8_t id, Input input);
+    void judge_once(Move& move, std::uint8_t id, Input input, const Outcome& outcome);
     void judge(Move& move, std::uint8_t id, Input input, const Outcome& outcome);
     sim::FaultModel::Violation check_matching(const State& state, std::uint8_t id) const;
 
@@ -106,6 +109,8 @@ class Schedules {
     Members members_;
     Interned<Messages> lists_;
     Interned<sim::FaultModel> judges_;
+    // For a hash of all that judge() reads, the FaultModel that followed without a violation.
+    boost::unordered_flat_map<std::uint64_t, Id> passed_;
     State first_;
 };
 
