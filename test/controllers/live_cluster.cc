@@ -8,6 +8,7 @@
 #include "controllers/workloads/daemon_plan.h"
 #include "test/apiserver/live_store.h"
 #include "test/controllers/fixture.h"
+#include "test/support/default_policy.h"
 
 namespace test {
 
@@ -48,8 +49,10 @@ LiveCluster::~LiveCluster() {
 
 base::Awaitable<void> LiveCluster::start(std::vector<std::unique_ptr<api::Controller>> all) {
     controllers_ = std::move(all);
+    load_default_policy(*store_);
     EXPECT_TRUE(server_->start());
     EXPECT_TRUE(co_await eventually([this] { return server_->ready(); }));
+    keep_default_policy(*store_);
     events_->start();
     complete_->start();
     informers_->start();

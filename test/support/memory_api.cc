@@ -7,6 +7,7 @@
 #include "kinds/kind_rules.h"
 #include "test/apiserver/live_store.h"
 #include "test/client/on_loop.h"
+#include "test/support/default_policy.h"
 
 namespace test {
 namespace {
@@ -29,8 +30,10 @@ struct MemoryApi::Server {
         options.disabled_admission = {"DefaultTolerationSeconds", "Priority", "ServiceAccount",
                                       "StorageObjectInUseProtection", "TaintNodesByCondition"};
         api = std::make_unique<apiserver::ApiServer>(loop, store, std::move(options));
+        load_default_policy(*store);
         EXPECT_TRUE(api->start());
         EXPECT_TRUE(co_await eventually([this] { return api->ready(); }));
+        keep_default_policy(*store);
         for (const auto& entry : store->keys())
             own_keys.insert(entry.first);
     }
