@@ -2,7 +2,7 @@
 """Checks that source files compile alone, as `tools/dev test NAME` compiles them. Prints TAP.
 
 A joined unit hides a missing include. Checking every file takes too long for CI, so the default is the files that
-were changed last.
+were changed last. A file is skipped if it has passed with the same content, headers and flags.
 """
 
 import argparse
@@ -14,6 +14,8 @@ import shlex
 import subprocess
 import sys
 import tempfile
+
+from lint import PASSED, stamps_of
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 RECENT_FILES = 30
@@ -49,6 +51,13 @@ def errors(build, command, file):
     return f"{done.stderr}exit status {done.returncode}\n" if done.returncode else ""
 
 
+def errors_unless_passed(build: pathlib.Path, command: list[str], file: pathlib.Path, stamp: pathlib.Path) -> str:
+    output = "" if stamp.exists() else errors(build, command, file)
+    if not output:
+        stamp.touch()
+    return output
+
+
 def main():
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("build", type=pathlib.Path, help="a build with -Djoined=false, and its generated headers")
@@ -58,8 +67,10 @@ def main():
     commands = compiler_commands(build)
     files = [file for file in changed_sources(options.since) if file in commands]
     files = files if options.since else files[:RECENT_FILES]
+    PASSED.mkdir(parents=True, exist_ok=True)
+    stamps = stamps_of(files, {word for command in commands.values() for word in command})
     with concurrent.futures.ThreadPoolExecutor(int(os.environ.get("JOBS", os.cpu_count()))) as pool:
-        found = "".join(pool.map(lambda file: errors(build, commands[file], file), files))
+        found = "".join(pool.map(lambda file: errors_unless_passed(build, commands[file], file, stamps[file]), files))
     with tempfile.NamedTemporaryFile("w", suffix=".cc") as planted:
         print("int square(int side, int unused) { return side * side; }", file=planted, flush=True)
         missed = "" if "unused" in errors(build, commands[ROOT / "base/error.cc"], planted.name) else "it compiled"
