@@ -114,8 +114,8 @@ std::string answer_for(const Round& round, bool has_baseline) {
                                           : "there is no finding");
     if (const auto gaps = std::ssize(round.coverage.at("notJudged").as_array()) - losses; gaps > 0)
         parts.push_back(counted(gaps, "object") + (gaps == 1 ? " was" : " were") + " not judged");
-    return fmt::format("{} of {} trials failed: {}{}.", failed, runs.size(), fmt::join(parts, "; "),
-                       already_down(runs[0].at("health")));
+    return fmt::format("{} of {} failed: {}{}.", failed, counted(runs.size(), "trial"),
+                       fmt::join(parts, "; "), already_down(runs[0].at("health")));
 }
 
 // The user's expectations come first in each trial. Each gets the first trial that fails it.
@@ -362,8 +362,9 @@ class Check {
             return run;
         };
         const auto on_done = [&](std::size_t done) {
-            progress_(static_cast<double>(done) / static_cast<double>(trials.size()),
-                      fmt::format("{}: {} of {} trials done", activity, done, trials.size()));
+            progress_(
+                static_cast<double>(done) / static_cast<double>(trials.size()),
+                fmt::format("{}: {} of {} done", activity, done, counted(trials.size(), "trial")));
         };
         TRY(json::array runs, run_forked(trials.size(), run_one, on_done));
         Round out(std::move(runs), coverage);
@@ -522,7 +523,7 @@ base::Result<json::object> run_check(Scenario setup, Input input, const CheckOpt
             if (std::ranges::count(setup.nodes, pool.name, &NodePool::name) > 0) continue;
             setup.nodes.push_back(pool);
             premises.emplace_back(
-                fmt::format("Pool {} can grow to {} nodes.", pool.name, *pool.max));
+                fmt::format("Pool {} can grow to {}.", pool.name, counted(*pool.max, "node")));
         }
     }
     // Pools only grow, so that the nodes that a trial names still exist when it begins.

@@ -5,6 +5,7 @@
 
 #include <cstdio>
 #include <filesystem>
+#include <utility>
 
 #include "api/codec/json.h"
 #include "base/file.h"
@@ -45,13 +46,19 @@ base::Result<Scenario> with_flags(Scenario out, const Command& command) {
     return out;
 }
 
+// Spaces erase the last text, because not every terminal knows an escape sequence for that.
+void replace_progress_line(const std::string& text) {
+    static std::size_t width = 0;
+    if (::isatty(STDERR_FILENO) == 0) return;
+    fmt::print(stderr, "\r{}\r{}", std::string(std::exchange(width, text.size()), ' '), text);
+}
+
 void show_progress(double done, const std::string& activity) {
     constexpr std::size_t kWidth = 20;
     constexpr std::size_t kLongestActivity = 50;
-    if (::isatty(STDERR_FILENO) == 0) return;
-    fmt::print(stderr, "\r[{:<{}}] {:3.0f}% {}\x1b[K",
-               std::string(static_cast<std::size_t>(done * kWidth), '#'), kWidth, done * 100,
-               printable(activity).substr(0, kLongestActivity));
+    replace_progress_line(fmt::format(
+        "[{:<{}}] {:3.0f}% {}", std::string(static_cast<std::size_t>(done * kWidth), '#'), kWidth,
+        done * 100, printable(activity).substr(0, kLongestActivity)));
 }
 
 base::Result<Input> read_cluster(const Scenario& scenario, const Command& command) {
@@ -115,11 +122,6 @@ base::Result<json::object> run_scenarios(const Command& command) {
 
 base::Result<Verdict> run_and_report(const Command& command) {
     const bool is_check = command.mode == Command::Mode::kCheck;
-    if (command.scenarios.empty() && !is_check)
-        return base::invalid_argument(
-            "give a scenario file, or run: coxswain simulate check CLUSTER");
-    if (command.scenarios.empty() && command.cluster.empty() && command.kubeconfig.empty())
-        return base::invalid_argument("check needs a dump, - for standard input, or --kubeconfig");
     if (!command.html.empty()) TRY_VOID(check_report_path(command.html));
     json::array baseline;
     if (!command.baseline.empty() && !is_check) {
@@ -129,7 +131,7 @@ base::Result<Verdict> run_and_report(const Command& command) {
         return base::invalid_argument(
             "at most two runs can be compared, including --baseline, and none with check or size");
     auto report = run_scenarios(command);
-    if (::isatty(STDERR_FILENO) == 1) fmt::print(stderr, "\r\x1b[K");
+    replace_progress_line("");
     TRY_VOID(report);
     json::array& runs = report->at("runs").as_array();
     const Verdict verdict =

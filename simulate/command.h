@@ -45,6 +45,7 @@ struct Command {
 };
 
 // Prints the report on stdout, and progress and errors on stderr. Returns the exit code.
+// `command` has a scenario or, for a check, a cluster or a kubeconfig.
 int run_command(const Command& command);
 
 }  // namespace simulate

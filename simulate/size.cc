@@ -161,8 +161,8 @@ class SizeSearch {
         size["answer"] =
             verdicts_.at(best_) == Verdict::kFail
                 ? fmt::format("Even the largest pools fail: {}.", text_of(best_))
-                : fmt::format("{}, for {} per hour: the cheapest of {} sizes tried with {}.",
-                              text_of(best_), cost_of(best_), verdicts_.size(),
+                : fmt::format("{}, for {} per hour: the cheapest of {} tried with {}.",
+                              text_of(best_), cost_of(best_), counted(verdicts_.size(), "size"),
                               counted(seeds_, "seed"));
         auto& tried = size["tried"].emplace_array();
         for (const auto& [sizes, verdict] : verdicts_)

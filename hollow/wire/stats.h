@@ -1,6 +1,6 @@
 #pragma once
-// Stats: what wire-mode nodes measure on the client side. docs/hollow-nodes.md describes the
-// fields. Not thread-safe.
+// Stats: what wire-mode nodes measure on the client side. Not thread-safe.
+// docs/internals/cluster-benchmark.md describes the fields.
 
 #include <chrono>
 #include <cstdint>

@@ -8,6 +8,7 @@
 #include "api/worker_names.h"
 #include "base/bytes.h"
 #include "base/candidate.h"
+#include "base/counted.h"
 #include "client/kubeconfig.h"
 #include "hosts/keys/join_service.h"
 #include "hosts/system/http_call.h"
@@ -210,7 +211,8 @@ base::Result<TextByName> ApiProber::addon_faults(const Kubelets& kubelets) const
                               number_at(*found, "/status/desiredNumberScheduled");
         const double ready =
             number_at(*found, "/status/readyReplicas") + number_at(*found, "/status/numberReady");
-        if (ready < wanted) out[name] = fmt::format("has {} of {} pods ready", ready, wanted);
+        if (ready < wanted)
+            out[name] = fmt::format("has {} of {} ready", ready, base::counted(wanted, "pod"));
     }
     return out;
 }

@@ -1,5 +1,6 @@
 #include <algorithm>
 
+#include "base/counted.h"
 #include "hosts/doctor/checks.h"
 #include "hosts/supervisor/quarantine.h"
 #include "hosts/supervisor/role_channel.h"
@@ -145,8 +146,9 @@ struct ApiChecks : Checks {
             add_worker_problem(nodes, line);
         if (const auto& down = kubelets.not_ready; !down.empty())
             add(kWarning, Check::kNodes, "",
-                fmt::format("{} of {} Nodes are not ready, such as {}", down.size(),
-                            down.size() + kubelets.ready.size(), down.front()),
+                fmt::format("{} of {} {} not ready, such as {}", down.size(),
+                            base::counted(down.size() + kubelets.ready.size(), "Node"),
+                            down.size() == 1 ? "is" : "are", down.front()),
                 "Run " + kubectl + " describe node " + shell_word(down.front()) + ".");
         if (kubelets.cordoned > 0 && kubelets.cordoned == kubelets.ready.size())
             add(kWarning, Check::kNodes, "cordoned",

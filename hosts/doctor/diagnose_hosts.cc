@@ -2,6 +2,7 @@
 #include <cmath>
 #include <set>
 
+#include "base/counted.h"
 #include "hosts/balancer/vip.h"
 #include "hosts/doctor/checks.h"
 #include "hosts/settings/convergence.h"
@@ -182,7 +183,7 @@ struct HostChecks : Checks {
         if (left > (is_managed ? std::clamp(lifetime / 4, 0.0, 30 * kDay) : 30 * kDay)) return;
         add(left <= 0, Check::kCertificate, name,
             left <= 0 ? file + " has expired"
-                      : fmt::format("{} expires in {:.0f} hours", file, left / 3600),
+                      : file + " expires in " + base::counted((left + 1800) / 3600, "hour"),
             is_managed ? fmt::format("Run coxctl certs renew{} on {}.",
                                      certificate.ca ? " --rotate-ca" : "", name)
                        : "Replace that file.");

@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <vector>
 
+#include "base/counted.h"
 #include "base/secretbox.h"
 #include "hosts/coordination/put_at.h"
 #include "hosts/keys/join.h"
@@ -129,16 +130,17 @@ class SecretRotation {
             cluster_, [this](const mvccpb::KeyValue& kv) { return rewrite(kv); },
             [&](std::size_t done, std::size_t total) {
                 if (std::exchange(tenths, 10 * done / total) != 10 * done / total)
-                    cluster_.report(fmt::format("processed {} of {} Secrets", done, total));
+                    cluster_.report(
+                        fmt::format("processed {} of {}", done, base::counted(total, "Secret")));
             }));
         for (const auto& [storage, count] : foreign_)
-            cluster_.report(fmt::format(
-                "left {} values unchanged that --encryption-provider-config encrypts with {}",
-                count, storage));
+            cluster_.report(
+                fmt::format("left {} unchanged that --encryption-provider-config encrypts with {}",
+                            base::counted(count, "value"), storage));
         if (corrupt_.empty()) return {};
-        return base::data_loss(
-            fmt::format("{} values are corrupt, among them {}; restore or delete them",
-                        corrupt_.size(), corrupt_.front()));
+        return base::data_loss(fmt::format("{} corrupt, such as {}; restore or delete each",
+                                           base::counted(corrupt_.size(), "value is", "values are"),
+                                           corrupt_.front()));
     }
 
     base::Status compact_history() {

@@ -15,6 +15,7 @@
 #include "api/hollow.h"
 #include "base/bytes.h"
 #include "base/candidate.h"
+#include "base/counted.h"
 #include "base/file.h"
 #include "hosts/keys/api_names.h"
 #include "hosts/keys/host_files.h"
@@ -528,8 +529,8 @@ base::Status Cluster::wait_nodes(base::Millis timeout) const {
         if (daemon("hollow-nodes").pid() == 0) return exit_error("hollow-nodes");
         const auto began = std::chrono::steady_clock::now();
         if (began > progressed + timeout)
-            return base::unavailable(fmt::format("only {} of {} nodes have registered{}", most,
-                                                 options_.hollow_nodes,
+            return base::unavailable(fmt::format("only {} of {} registered{}", most,
+                                                 base::counted(options_.hollow_nodes, "node"),
                                                  log_excerpt("hollow-nodes")));
         const int found = count_hollow_nodes(*this);
         if (found >= options_.hollow_nodes) break;

@@ -7,6 +7,7 @@
 #include <set>
 
 #include "api/codec/quote.h"
+#include "base/counted.h"
 #include "base/file.h"
 #include "base/jws.h"
 #include "client/kubeconfig.h"
@@ -263,7 +264,7 @@ void KubeadmNode::check_kubelets() {
 
 base::Status KubeadmNode::verdict() const {
     if (blockers.empty()) return {};
-    const std::string more = fmt::format(" (and {} more problems)", blockers.size() - 1);
+    const std::string more = " (and " + base::counted(blockers.size() - 1, "more problem") + ")";
     return base::Error(base::Code::kFailedPrecondition,
                        blockers.front() + (blockers.size() > 1 ? more : ""));
 }

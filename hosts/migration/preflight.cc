@@ -4,6 +4,7 @@
 #include <filesystem>
 #include <set>
 
+#include "base/counted.h"
 #include "hosts/agent/server_probe.h"
 #include "hosts/keys/join.h"
 #include "hosts/migration/migrating_node.h"
@@ -41,8 +42,8 @@ base::Status check_etcd_members(const MigratingNode& node) {
     }
     if (std::ssize(servers) <= std::ssize(list.nodes)) return {};
     return base::invalid_argument(
-        fmt::format("there are {} API servers for {} etcd members; stop those without a member",
-                    servers.size(), std::ssize(list.nodes)));
+        fmt::format("there are {} API servers for {}; stop those without a member", servers.size(),
+                    base::counted(list.nodes.size(), "etcd member")));
 }
 
 // As the new server will call them: from the host.

@@ -8,6 +8,7 @@
 #include "api/codec/envelope.h"
 #include "api/proto/core_v1_node.pb.h"
 #include "api/scheme.h"
+#include "base/counted.h"
 #include "hosts/migration/kubeadm_node.h"
 
 namespace tools {
@@ -69,8 +70,9 @@ base::Status KubeadmNode::check_objects(ImportSource& source) {
         blockers.push_back("the data does not belong to the cluster of " +
                            api_server.value("client-ca-file") + "; use that cluster's own files");
     for (const auto& [problem, found] : problems)
-        blockers.push_back(
-            fmt::format("{} objects, such as {}, are {}", found.first, found.second, problem));
+        blockers.push_back(fmt::format("{}, such as {}, {} {}",
+                                       base::counted(found.first, "object"), found.second,
+                                       found.first == 1 ? "is" : "are", problem));
     return {};
 }
 

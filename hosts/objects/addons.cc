@@ -8,6 +8,7 @@
 #include "api/codec/quote.h"
 #include "api/codec/yaml.h"
 #include "base/ascii.h"
+#include "base/counted.h"
 #include "hosts/node/host_api.h"
 #include "hosts/objects/addon_manifests.h"
 #include "hosts/objects/node_token.h"
@@ -108,7 +109,8 @@ base::Status wait_for_rollout(const MasterHost& host, const Addon& addon, base::
                 number_at(*read, "/status/replicas") <= updated)
                 return {};
             if (updated > most) {
-                say("{}: {} of {} pods are updated", addon.name, most = updated, wanted);
+                say("{}: updated {} of {}", addon.name, most = updated,
+                    base::counted(wanted, "pod"));
                 progressed = std::chrono::steady_clock::now();
             }
         }

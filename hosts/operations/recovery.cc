@@ -126,9 +126,11 @@ base::Status run_recovery(HostChange change, const RecoveryOptions& flags) {
             "other nodes have joined");
     if (flags.masters < 2) return {};
     TRY(const std::string line, make_join_line(*host, flags.masters - 1, kTokenLife));
-    say("within one hour, run this command on each of the {} other control-plane nodes (on a node "
-        "of the old cluster, run coxctl leave --force first):",
-        flags.masters - 1);
+    say("within one hour, run this command on {} (on a node of the old cluster, run coxctl leave "
+        "--force first):",
+        flags.masters == 2
+            ? "the other control-plane node"
+            : fmt::format("each of the {} other control-plane nodes", flags.masters - 1));
     fmt::print("{}\n", line);
     return {};
 }

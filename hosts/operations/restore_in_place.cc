@@ -4,6 +4,7 @@
 #include <filesystem>
 
 #include "base/bytes.h"
+#include "base/counted.h"
 #include "base/file.h"
 #include "base/random.h"
 #include "hosts/backup/snapshot_contents.h"
@@ -81,9 +82,9 @@ class InPlaceRestore {
             TRY_VOID(check_snapshot(summary));
             say("the snapshot has {} keys as of revision {}", summary.keys, summary.revision);
             return fmt::format(
-                "save the current data in {}\nreplace the data of {} members, and restart them "
-                "together\n",
-                saved_, nodes_.size());
+                "save the current data in {}\nreplace the data of {}, and restart {}\n", saved_,
+                base::counted(nodes_.size(), "member"),
+                nodes_.size() == 1 ? "it" : "them together");
         };
         change.prepare = [&]() -> base::Status {
             const base::Status staged = stage(summary);

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <thread>
 
+#include "base/counted.h"
 #include "hosts/node/host_store.h"
 #include "hosts/system/progress.h"
 #include "kvstore/proto/rpc.pb.h"
@@ -75,8 +76,8 @@ base::Status wait_until_it_follows(const MasterHost& host, base::Millis patience
             std::this_thread::sleep_for(kPause);
             continue;
         }
-        say("the standby is {} revisions behind; run coxctl standby status to follow its progress",
-            lag.ahead.value_or(0));
+        say("the standby is {} behind; run coxctl standby status to follow its progress",
+            base::counted(lag.ahead.value_or(0), "revision"));
         return {};
     }
 }

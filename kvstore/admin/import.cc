@@ -11,6 +11,7 @@
 #include <thread>
 
 #include "base/bytes.h"
+#include "base/counted.h"
 #include "base/crc32c.h"
 #include "kvstore/errors.h"
 #include "kvstore/mvcc/schema.h"
@@ -181,9 +182,9 @@ class Import {
         if (there > 0) TRY_VOID(check_no_controllers());
         if (there > 0 && !options_.force)
             return base::Error(base::Code::kFailedPrecondition,
-                               fmt::format("the target already has {} keys in this range; add "
+                               fmt::format("the target already has {} in this range; add "
                                            "--force to overwrite those that the source also has",
-                                           there));
+                                           base::counted(there, "key")));
         // Before anything is written: what may not be read is told now.
         Accounts accounts;
         if (options_.users) {
@@ -371,9 +372,10 @@ class Import {
         TRY(const auto roles, target_.call(pb::AuthRoleListRequest()));
         if (options_.force || users.users_size() + roles.roles_size() == 0) return {};
         return base::Error(base::Code::kFailedPrecondition,
-                           fmt::format("the target already has {} users and {} roles; add --force "
+                           fmt::format("the target already has {} and {}; add --force "
                                        "to merge in the source's",
-                                       users.users_size(), roles.roles_size()));
+                                       base::counted(users.users_size(), "user"),
+                                       base::counted(roles.roles_size(), "role")));
     }
 
     base::Status copy(const Accounts& accounts) {
@@ -455,9 +457,9 @@ class Import {
         const bool right = was_empty ? read == written_ : read.count() >= written_.count();
         if (right) return {};
         return base::data_loss(
-            fmt::format("verification failed: wrote {} keys without a lease, and the target has "
+            fmt::format("verification failed: wrote {} without a lease, and the target has "
                         "{}{}; check for other clients writing to it",
-                        written_.count(), read.count(),
+                        base::counted(written_.count(), "key"), read.count(),
                         read.count() == written_.count() ? " with different contents" : ""));
     }
 

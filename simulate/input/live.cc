@@ -2,6 +2,7 @@
 
 #include "api/status.h"
 #include "base/blocking.h"
+#include "base/counted.h"
 #include "client/http_client.h"
 #include "client/kubeconfig.h"
 #include "client/query.h"
@@ -60,7 +61,8 @@ base::Task<void> list_all(std::shared_ptr<api::Client> client, std::string prefi
         std::string next;
         for (int limit = 500;;) {
             (*progress)(static_cast<double>(&listed - kListed) / std::size(kListed),
-                        fmt::format("listing {}, {} objects so far", listed.resource, input->seen));
+                        fmt::format("listing {}, {} so far", listed.resource,
+                                    base::counted(input->seen, "object")));
             auto path =
                 fmt::format("{}/{}/{}?limit={}", prefix, listed.version, listed.resource, limit);
             api::add_query(&path, "continue", next);

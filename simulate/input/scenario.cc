@@ -8,6 +8,7 @@
 #include "api/codec/json.h"
 #include "api/quantity.h"
 #include "api/selector.h"
+#include "base/counted.h"
 #include "hollow/hollow_nodes.h"
 #include "simulate/input/sources.h"
 
@@ -199,7 +200,8 @@ void read_action(std::string_view verb, const Field& field, Step* step) {
         step->action = read_load(field, step);
     } else if (verb == "addNodes") {
         const auto& pool = step->action.emplace<NodePool>(read_pool(field, {}));
-        step->title = fmt::format("add {} nodes to {}", pool.count.value_or(0), pool.name);
+        step->title =
+            fmt::format("add {} to {}", base::counted(pool.count.value_or(0), "node"), pool.name);
     } else {
         CHECK(verb == "jobs");
         field.allow({"trace", "columns", "namespace", "with"});

@@ -12,6 +12,7 @@
 #include <utility>
 
 #include "api/quantity.h"
+#include "base/counted.h"
 #include "base/file.h"
 #include "hollow/hollow_pods.h"
 #include "simulate/input/documents.h"
@@ -164,8 +165,9 @@ struct Layout {
 
 base::Status read_row(const Layout& layout, const Cells& cells, Arrival* out) {
     if (cells.size() != layout.width)
-        return base::invalid_argument(
-            fmt::format("has {} values for {} columns", cells.size(), layout.width));
+        return base::invalid_argument(fmt::format("has {} for {}",
+                                                  base::counted(cells.size(), "value"),
+                                                  base::counted(layout.width, "column")));
     // Locales that separate with semicolons group digits with points.
     static const RE2 kGrouped(R"([1-9]\d{0,2}\.\d{3})");
     for (const Column& column : layout.columns) {

@@ -5,6 +5,7 @@
 #include <string>
 #include <string_view>
 
+#include "base/counted.h"
 #include "simulate/report/metrics.h"
 
 namespace simulate {
@@ -25,11 +26,7 @@ base::Result<json::array> read_runs(const std::string& file);
 const json::array& rows_of(const json::value& part, std::string_view key);
 // "1h2m3s", "0.5s".
 std::string duration_text(double seconds);
-// "1 node", "2 nodes".
-template <class Number>
-std::string counted(Number count, const std::string& noun) {
-    return std::to_string(static_cast<std::int64_t>(count)) + " " + noun + (count == 1 ? "" : "s");
-}
+using base::counted;
 // Replaces the control characters, so that a terminal shows `text` as one line.
 std::string printable(std::string text);
 

@@ -23,6 +23,7 @@ const svg = (tag, attributes, ...children) =>
   fill(document.createElementNS('http://www.w3.org/2000/svg', tag), attributes, children);
 const styled = (style, text) => html('span', {class: style}, text);
 const tight = text => styled('tight', text);
+const counted = (count, noun) => `${count} ${noun}${count === 1 ? '' : 's'}`;
 const titled = (title, run) => [title, runs.length > 1 && run.name].filter(Boolean).join(' · ');
 const zoneName = zone => zone || 'no zone';
 
@@ -183,7 +184,7 @@ function lead(part) {
     (part.leftOut ?? []).filter(row => row.decisive?.length)
       .map(row => [styled('unsure', 'Could change the outcome. '), `${row.why}: `, abridged(row.decisive)]),
     part.premises ?? [],
-    part.coverage ? [`Judged: ${part.coverage.workloads} workloads and ${part.coverage.services} Services. Tried: each pool's upgrade, ${part.coverage.zonesTried} zones, and ${part.coverage.nodesTried} of ${part.coverage.nodes} nodes one at a time.`] : [],
+    part.coverage ? [`Judged: ${counted(part.coverage.workloads, 'workload')} and ${counted(part.coverage.services, 'Service')}. Tried: each pool's upgrade, ${counted(part.coverage.zonesTried, 'zone')}, and ${part.coverage.nodesTried} of ${counted(part.coverage.nodes, 'node')} one at a time.`] : [],
     part.coverage?.notJudged.length ? [['Not judged: ', abridged(part.coverage.notJudged.map(row => `${row.name} (${row.why})`))]] : [],
     part.cured ? [['With the cures below: ', badge(part.cured.verdict), part.cured.answer]] : [],
   ].flat();

@@ -338,8 +338,9 @@ class Summary {
         list("Rollouts", rows_of(run, "rollouts"), kShown,
              [](const auto& row) { return timed(row, "name"); });
         list("Pools", rows_of(run, "pools"), 4 * kShown, [](const json::value& row) {
-            return fmt::format("{}: {} nodes at the end, {} at most, {} node-hours",
-                               plain(row.at("name")), plain(row.at("nodes")),
+            return fmt::format("{}: {} at the end, {} at most, {} node-hours",
+                               plain(row.at("name")),
+                               counted(row.at("nodes").to_number<double>(), "node"),
                                plain(row.at("peakNodes")), plain(row.at("nodeHours")));
         });
         list("Below their minimum", rows_of(run, "workloads"), kShown, [](const json::value& row) {

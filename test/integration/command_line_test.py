@@ -146,10 +146,15 @@ def slips_have_one_form_and_one_exit_code() -> None:
         "coxswain serve": 'coxswain: unknown command "serve". Did you mean server?',
         "coxswain server --datadir x": 'coxswain server: unknown flag "--datadir". Did you mean --data-dir?',
         "coxswain store --heartbeat-ms soon": 'coxswain store: --heartbeat-ms: expected a whole number, not "soon"',
+        "coxswain translate-flags": "coxswain translate-flags: give the command line of an upstream program",
+        "coxswain simulate --sed 1": 'coxswain simulate: unknown flag "--sed". Did you mean --seed?',
+        "coxswain simulate": "coxswain simulate: give a scenario file, or run: coxswain simulate check CLUSTER",
+        "coxswain simulate check": "coxswain simulate check: give a dump, - for standard input, or --kubeconfig",
     }.items():
         program, *words = line.split()
+        code = 2 if words[0] == "simulate" else 64  # docs/command-line.md has the reason
         expected = f"{message}\nRun {message.partition(':')[0]} --help for its usage and examples.\n"
-        equal(run(COXCTL if program == "coxctl" else COXSWAIN, *words, check=False), (64, expected), line)
+        equal(run(COXCTL if program == "coxctl" else COXSWAIN, *words, check=False), (code, expected), line)
     equal([run(*line, check=False)[0] for line in ([COXCTL], [COXCTL, "token"], [COXSWAIN])], [64] * 3)
     equal("coxctl " + json.loads(run(COXCTL, "version", "-o", "json"))["version"], run(COXCTL, "--version").strip())
 

@@ -65,7 +65,7 @@ def everything_is_copied_with_its_leases():
 
 def a_target_with_keys_is_refused_unless_it_is_forced():
     refused("keys in this range; add --force")
-    refused("keys in this range; add --force", "--prefix", "other/")
+    refused("has 1 key in this range; add --force", "--prefix", "other/")
     members[0].etcdctl("put", "other/changed", "by hand")
     members[0].etcdctl("put", "own", "stays")
     contains(imported("--force"), "imported")
@@ -228,7 +228,7 @@ def each_change_of_users_makes_a_signed_token_one_of_the_past():
     target.etcdctl("user", "grant-role", "root", "root")
     target.etcdctl("auth", "enable")
     out = coxctl("import", "--from-snapshot", root + "/users.snapshot", "--endpoints", endpoints([target]), "--users", "--force", "--user", "root:rootpw")
-    contains(out, "1 roles and 3 users")
+    contains(out, "1 role and 3 users")
     may_what_alice_may(target)
     target.stop()
 
@@ -239,9 +239,9 @@ def passwords_that_are_not_told_are_to_be_set():
     etcd.etcdctl("auth", "enable")
     refused("etcdserver: user name is empty", "--prefix", "none/", "--users", target=[target])
     signed_in = ("--from-user", "root:rootpw", "--prefix", "none/", "--users")
-    contains(imported(*signed_in, target=[target]), "imported 1 roles and 3 users\n3 of the users need a new password")
+    contains(imported(*signed_in, target=[target]), "imported 1 role and 3 users\n3 of the users need a new password")
     contains(target.etcdctl("role", "get", "some"), "[bulk/, bulk0) (prefix bulk/)")
-    refused("the target already has 3 users and 1 roles; add --force", *signed_in, target=[target])
+    refused("the target already has 3 users and 1 role; add --force", *signed_in, target=[target])
     target.etcdctl("put", "bulk/000000", "1")
     for user, password in (("root", "rootpw"), ("alice", "alicepw")):
         target.etcdctl("user", "passwd", user, "--interactive=false", stdin=password)

@@ -144,6 +144,10 @@ def without_a_terminal_it_prints_one_table():
     contains(text, "controller-manager: unknown (forbidden)")
     equal(text.split("TOP REQUEST\n")[1].split()[0], "alice")
     equal(top("--resources").splitlines()[-1].split()[:2], ["pods", "1.00"])
+    long_name = "system:serviceaccount:kube-system:" + "a" * 50
+    reports[first]["users"].append(row(long_name, 0))
+    heading, *rows = top().split("\n\n")[1].splitlines()
+    equal(heading.index(" CPU") <= 50 and long_name in [one.split()[0] for one in rows], True, [heading, *rows])
 
 
 def json_is_lossless_and_safe_for_a_terminal():

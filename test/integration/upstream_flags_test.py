@@ -168,7 +168,6 @@ def what_is_missing_is_never_ignored():
         pathlib.Path("bad.yaml").write_text('{}: "{}"'.format(*flag.split("=", 1)))
         rejected("server --config bad.yaml", f"bad.yaml:1: --{flag}")
     for command, text in (
-        ("translate-flags", "usage"),
         ("translate-flags kube-scheduler --port=0", "--port=0"),
         ("translate-flags kube-scheduler --bind-address=a -- kube-controller-manager --bind-address=b", "one value"),
         ("server --v --anonymous-auth=false", "--v: a value is required"),

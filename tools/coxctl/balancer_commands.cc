@@ -7,6 +7,7 @@
 #include <algorithm>
 #include <filesystem>
 
+#include "base/counted.h"
 #include "base/file.h"
 #include "hosts/balancer/haproxy.h"
 #include "hosts/balancer/haproxy_sync.h"
@@ -106,7 +107,7 @@ base::Status print_keepalived_config() {
 base::Status wake() {
     note_ignored_cluster();
     TRY(const std::size_t count, wake_clients(flags.socket));
-    fmt::print("notified {} connections\n", count);
+    fmt::print("notified {}\n", base::counted(count, "connection"));
     return {};
 }
 

@@ -78,7 +78,10 @@ volatile std::sig_atomic_t g_is_stopping = 0;
 
 // In the foreground: until a signal, or until no member runs.
 base::Status announce_and_serve(const Cluster& cluster, const StartFlags& flags) {
-    fmt::print(stderr, "all {} members are ready\n", cluster.members().size());
+    if (cluster.members().size() == 1)
+        fmt::print(stderr, "the member is ready\n");
+    else
+        fmt::print(stderr, "all {} members are ready\n", cluster.members().size());
     if (flags.format == "json")
         fmt::print("{}\n", boost::json::serialize(cluster_status_json(cluster)));
     else

@@ -6,6 +6,7 @@
 #include <cstdio>
 #include <map>
 
+#include "base/counted.h"
 #include "hosts/node/host_store.h"
 #include "hosts/system/shell.h"
 #include "hosts/system/table.h"
@@ -137,9 +138,10 @@ base::Status print_cluster_status(const Cluster& cluster, bool as_json) {
     (void)std::fflush(stdout);
     if (has_quorum(cluster, report)) return check_api_servers(cluster);
     return base::unavailable(fmt::format(
-        "the cluster has no quorum: {} of its {} members respond. To start the others, run coxctl "
-        "cluster up --cluster {}",
-        report.responding, cluster.members().size(), shell_word(cluster.directory())));
+        "the cluster has no quorum: {} of its {} {}. To start the others, run coxctl cluster up "
+        "--cluster {}",
+        report.responding, base::counted(cluster.members().size(), "member"),
+        report.responding == 1 ? "responds" : "respond", shell_word(cluster.directory())));
 }
 
 }  // namespace tools

@@ -9,6 +9,7 @@
 #include <boost/json.hpp>
 
 #include "base/blocking.h"
+#include "base/counted.h"
 #include "base/file.h"
 #include "client/http_client.h"
 #include "client/kubeconfig.h"
@@ -125,7 +126,8 @@ void print_explanation(const Answer& answer) {
     if (!answer.runs_on.empty())
         fmt::print("the pod runs on {}; if it were scheduled now:\n", answer.runs_on);
     if (feasible > 0)
-        fmt::print("{} of {} nodes are feasible\n", feasible, nodes.size());
+        fmt::print("{} of {} {} feasible\n", feasible, base::counted(nodes.size(), "node"),
+                   feasible == 1 || nodes.size() == 1 ? "is" : "are");
     else
         fmt::print("{}\n", answer.explanation.message);
     if (feasible > 0) print_scores(answer.explanation);

@@ -7,6 +7,7 @@
 #include <boost/json.hpp>
 #include <chrono>
 
+#include "base/counted.h"
 #include "hosts/coordination/presence.h"
 #include "kvstore/admin/import.h"
 #include "tools/coxctl/store_client.h"
@@ -33,8 +34,9 @@ class Progress {
         const auto now = std::chrono::steady_clock::now();
         if (now - told_ < (terminal_ ? base::Millis(200) : base::Millis(5000))) return;
         told_ = now;
-        fmt::print(stderr, "{}{} keys, {} bytes, {} leases{}",
-                   terminal_ ? "\r" : "import: ", counts.keys, counts.bytes, counts.leases,
+        fmt::print(stderr, "{}{}, {} bytes, {}{}", terminal_ ? "\r" : "import: ",
+                   base::counted(counts.keys, "key"), counts.bytes,
+                   base::counted(counts.leases, "lease"),
                    terminal_ ? "" : "\n");
     }
     void end() const {
@@ -68,8 +70,8 @@ base::Status import_all(const ImportFlags& flags) {
     if (!done) return done.error();
     if (!flags.options.users)
         if (const auto accounts = reader->accounts(); accounts && !accounts->users.empty())
-            fmt::print(stderr, "import: skipping the source's {} users; add --users to copy them\n",
-                       accounts->users.size());
+            fmt::print(stderr, "import: skipping the source's {}; add --users to copy users\n",
+                       base::counted(accounts->users.size(), "user"));
     if (as_json())
         return print_json(json::object{{"revision", done->revision},
                                        {"keys", done->keys},
@@ -80,18 +82,20 @@ base::Status import_all(const ImportFlags& flags) {
                                        {"users", done->users},
                                        {"locked", done->locked}}),
                base::Status();
-    fmt::print("imported {} keys ({} bytes) and {} leases as of revision {}{}\n", done->keys,
-               done->bytes, done->leases, done->revision,
+    fmt::print("imported {} ({} bytes) and {} as of revision {}{}\n",
+               base::counted(done->keys, "key"), done->bytes, base::counted(done->leases, "lease"),
+               done->revision,
                done->expired > 0
-                   ? fmt::format("; skipped {} keys whose leases expired", done->expired)
+                   ? "; skipped " + base::counted(done->expired, "key") + " whose lease expired"
                    : "");
     if (flags.options.users) {
-        fmt::print("imported {} roles and {} users\n", done->roles, done->users);
+        fmt::print("imported {} and {}\n", base::counted(done->roles, "role"),
+                   base::counted(done->users, "user"));
         if (done->locked > 0)
             fmt::print(
-                "{} of the users need a new password: a running source does not expose password "
+                "{} of the users {} a new password: a running source does not expose password "
                 "hashes\n",
-                done->locked);
+                done->locked, done->locked == 1 ? "needs" : "need");
     }
     return {};
 }

@@ -54,26 +54,11 @@ std::string with_escapes(std::string_view text, std::string_view kept) {
     return out;
 }
 
-std::string progress_line(std::string_view text) {
-    std::string out;
-    for (std::size_t at = 0; at != text.npos;) {
-        at = text.find('\x1b');
-        out += with_escapes(text.substr(0, at), "\r\n\t");
-        text.remove_prefix(std::min(text.size(), at));
-        if (text.empty()) break;
-        const bool erases = text.starts_with("\x1b[K") || text.starts_with("\x1b[2K");
-        out += erases ? "\x1b" : "\\x1b";
-        text.remove_prefix(1);
-    }
-    return out;
-}
-
 template <int Descriptor>
 ssize_t write_escaped(void* /*cookie*/, const char* data, std::size_t size) {
     const std::string_view text(data, size);
-    const std::string safe = Descriptor == STDERR_FILENO && text.starts_with('\r')
-                                 ? progress_line(text)
-                                 : with_escapes(text, "\n\t");
+    const bool is_progress = Descriptor == STDERR_FILENO && text.starts_with('\r');
+    const std::string safe = with_escapes(text, is_progress ? "\r\n\t" : "\n\t");
     return base::write_all(Descriptor, safe, "the terminal") ? ssize_t(size) : 0;
 }
 

@@ -5,6 +5,7 @@
 #include <CLI/CLI.hpp>
 #include <boost/json.hpp>
 
+#include "base/counted.h"
 #include "hosts/operations/remote_snapshots.h"
 #include "hosts/system/table.h"
 #include "kvstore/admin/member_id.h"
@@ -57,8 +58,9 @@ base::Status restore(const RestoreRequest& flags) {
          {"member", fmt::format("{:x}", member_id(flags.token, flags.name))},
          {"revision", restored.revision},
          {"keys", restored.snapshot.keys}},
-        fmt::format("restored {} keys at revision {} into {}: member {} of cluster {:x}\n",
-                    restored.snapshot.keys, restored.revision, flags.data_dir, flags.name,
+        fmt::format("restored {} at revision {} into {}: member {} of cluster {:x}\n",
+                    base::counted(restored.snapshot.keys, "key"), restored.revision, flags.data_dir,
+                    flags.name,
                     restored.cluster_id));
 }
 

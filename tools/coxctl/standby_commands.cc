@@ -5,6 +5,7 @@
 #include <CLI/CLI.hpp>
 #include <boost/json.hpp>
 
+#include "base/counted.h"
 #include "hosts/operations/join_host.h"
 #include "hosts/operations/standby.h"
 #include "tools/coxctl/host_commands.h"
@@ -54,10 +55,10 @@ base::Status status(const MasterHost& host) {
         fmt::print("no control-plane node responds; this standby has all data up to revision {}\n",
                    lag.revision);
     else if (!lag.delay)
-        fmt::print("{} revisions behind, more than {} s; at revision {}\n", *lag.ahead,
-                   kPatience.count() / 1000, lag.revision);
+        fmt::print("{} behind, more than {} s; at revision {}\n",
+                   base::counted(*lag.ahead, "revision"), kPatience.count() / 1000, lag.revision);
     else
-        fmt::print("{} revisions behind, {:.1f} s; at revision {}\n", *lag.ahead,
+        fmt::print("{} behind, {:.1f} s; at revision {}\n", base::counted(*lag.ahead, "revision"),
                    static_cast<double>(lag.delay->count()) / 1000, lag.revision);
     return outcome;
 }

@@ -467,6 +467,9 @@ int main(int argc, char** argv) {
     }
     if (first == "__fixture" && argc == 3) return tools::print_fixture(argv[2]);
     if (first == "simulate") return tools::run_simulate(argc - 1, argv + 1);
+    if (first == "translate-flags" && argc == 2)
+        return tools::print_usage_error("coxswain translate-flags",
+                                        "give the command line of an upstream program");
     if (first == "translate-flags" && !(argc == 3 && argv[2][0] == '-')) {
         const auto text =
             hosts::upstream_flags::config_from_command_lines(std::span(g_command_line).subspan(2));

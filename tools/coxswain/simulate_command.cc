@@ -94,6 +94,12 @@ void add_size_flags(CLI::App& app, simulate::Command& c) {
     add_scenario_flags(app, c);
 }
 
+// Not with kUsageError: the released command documented kBadInput, and CI gates branch on it.
+int report_slip(std::string_view command, std::string_view problem) {
+    print_usage_error(command, problem);
+    return simulate::kBadInput;
+}
+
 }  // namespace
 
 void add_flags(CLI::App& app, simulate::Command& c) {
@@ -129,6 +135,13 @@ int run_simulate(int argc, char** argv) {
         add_examples(app, kCoxswainExamples);
         return print_parse_result(app, error) == 0 ? 0 : simulate::kBadInput;
     }
+    const bool is_check = command.mode == Mode::kCheck;
+    if (command.scenarios.empty() && !is_check)
+        return report_slip("coxswain simulate",
+                           "give a scenario file, or run: coxswain simulate check CLUSTER");
+    if (command.scenarios.empty() && command.cluster.empty() && command.kubeconfig.empty())
+        return report_slip("coxswain simulate check",
+                           "give a dump, - for standard input, or --kubeconfig");
     // It starts a thread, and the other modes fork.
     if (command.mode == Mode::kRun) base::use_huge_pages_when_busy();
     return simulate::run_command(command);

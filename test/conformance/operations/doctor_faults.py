@@ -246,7 +246,7 @@ def a_stranger_with_the_lease_and_a_node_that_is_not_ready() -> None:
     a.kubectl("delete", *lease)
     node = {"metadata": {"name": "w"}, "status": {"conditions": [{"type": "Ready", "status": "False"}]}}
     a.kubectl("create", "--raw=/api/v1/nodes", "-f-", stdin=json.dumps(node))
-    names("1 of 1 Nodes are not ready")
+    names("1 of 1 Node is not ready")
     a.kubectl("patch", "node/w", "--subresource=status", "-p", json.dumps(node).replace("False", "True"))
     a.kubectl("cordon", "w")
     names("Run kubectl uncordon w.")

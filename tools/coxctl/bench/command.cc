@@ -9,6 +9,7 @@
 #include <filesystem>
 #include <span>
 
+#include "base/counted.h"
 #include "base/duration.h"
 #include "hosts/local/temporary_cluster.h"
 #include "hosts/node/host_store.h"
@@ -64,11 +65,14 @@ class ProgressLine {
     void update(std::int64_t count) { show(fmt::format("{}: {}", title_, with_commas(count))); }
 
   private:
-    void show(const std::string& text) const {
-        if (is_terminal_) (void)std::fputs(("\r\x1b[K" + text).c_str(), stderr);
+    // Spaces erase the last text, because not every terminal knows an escape sequence for that.
+    void show(const std::string& text) {
+        const std::string erased(std::exchange(width_, text.size()), ' ');
+        if (is_terminal_) (void)std::fputs(("\r" + erased + "\r" + text).c_str(), stderr);
     }
 
     std::string title_;
+    std::size_t width_ = 0;  // of the text that is shown
     bool is_terminal_ = ::isatty(STDERR_FILENO) != 0;
 };
 
@@ -105,15 +109,12 @@ class Datastore {
             fill.operations = std::min(kKeysToRead, kBytesToRead / (fill.value_bytes + 1) + 1);
             TRY_VOID(measure("Putting the keys to get", Workload::kPut, 100, fill));
         }
-        const std::string title = fmt::format("Measuring {} with {} {}", workload, clients,
-                                              clients == 1 ? "client" : "clients");
-        TRY(Measurement measured, measure(title, kind, clients, options));
+        const std::string what = workload + " with " + base::counted(clients, "client");
+        TRY(Measurement measured, measure("Measuring " + what, kind, clients, options));
         if (measured.is_cut_short)
-            say("{} with {} clients ended early, so that {} stays far from its quota.", workload,
-                clients, results_.name);
+            say("{} ended early, so that {} stays far from its quota.", what, results_.name);
         if (measured.client_cpu_share > 0.9)
-            say("{} with {} clients kept coxctl's own core busy, so {} may be faster.", workload,
-                clients, results_.name);
+            say("{} kept coxctl's own core busy, so {} may be faster.", what, results_.name);
         results_.rows.push_back({workload, clients, std::move(measured)});
         return {};
     }

@@ -4,6 +4,8 @@
 
 #include <boost/json.hpp>
 
+#include "base/counted.h"
+
 namespace tools::bench {
 namespace {
 
@@ -35,8 +37,8 @@ std::string format_table(const std::vector<Results>& targets) {
     std::string header = "WORKLOAD  CLIENTS";
     for (const Results& target : targets) {
         const std::string_view letter = !has_ratio ? "" : &target == &targets[0] ? "A: " : "B: ";
-        out += fmt::format("{}{}, {} {}, {} TLS\n", letter, target.name, target.members,
-                           target.members == 1 ? "member" : "members",
+        out += fmt::format("{}{}, {}, {} TLS\n", letter, target.name,
+                           base::counted(target.members, "member"),
                            target.has_tls ? "with" : "without");
         header += format_cells(fmt::format("{}RATE/S", letter), {"P50 MS", "P99 MS", "MAX MS"});
     }

@@ -3,6 +3,7 @@
 #include <boost/json.hpp>
 
 #include "api/codec/yaml.h"
+#include "base/counted.h"
 #include "hosts/system/retry.h"
 
 namespace tools::chaos {
@@ -59,8 +60,8 @@ base::Status check_converged(const Cluster& cluster, Rollout rollout) {
     const boost::json::array pods = array_at(list, "/items");
     const auto count = std::ssize(pods);
     if (count != rollout.replicas)
-        return base::unavailable(
-            fmt::format("there are {} pods for {} replicas", count, rollout.replicas));
+        return base::unavailable(fmt::format("found {} for {}", base::counted(count, "pod"),
+                                             base::counted(rollout.replicas, "replica")));
     for (const boost::json::value& pod : pods) {
         TRY_VOID(expect_field(pod, "/spec/containers/0/image", image_of(rollout).c_str()));
         TRY_VOID(expect_field(pod, "/status/phase", "Running"));

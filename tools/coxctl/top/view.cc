@@ -22,6 +22,8 @@ constexpr std::size_t kGap = 2;
 // Names are cut to this before columns are dropped, and to kShortestName after that.
 constexpr std::size_t kLongName = 40;
 constexpr std::size_t kShortestName = 21;
+// Without a limit, as in a pipe, no name is cut. A longer one than this shifts only its own row.
+constexpr std::size_t kLongestAlignedName = 48;
 
 std::string count(double value) {
     if (value > 0 && value < 9.95) return fmt::format("{:.1f}", value);
@@ -58,7 +60,8 @@ std::vector<Line> table(const std::vector<Column>& columns, std::vector<Cells> r
     std::vector<std::size_t> widths(columns.size());
     for (const Cells& row : rows)
         for (std::size_t i = 0; i < (row.size() == columns.size() ? row.size() : 1); ++i)
-            widths[i] = std::max(widths[i], row[i].size());
+            if (i > 0 || limit != SIZE_MAX || row[i].size() <= kLongestAlignedName)
+                widths[i] = std::max(widths[i], row[i].size());
     std::size_t others = 0;  // the width of the columns after the name
     for (int rank = 0; rank < std::ssize(columns); ++rank)
         for (std::size_t i = 1; i < columns.size(); ++i) {
@@ -72,7 +75,8 @@ std::vector<Line> table(const std::vector<Column>& columns, std::vector<Cells> r
 
     std::vector<Line> out;
     for (const Cells& row : rows) {
-        std::string text = fmt::format("{:<{}}", fit(row[0], widths[0]), widths[0]);
+        std::string text =
+            fmt::format("{:<{}}", limit == SIZE_MAX ? row[0] : fit(row[0], widths[0]), widths[0]);
         for (std::size_t i = 1; i < row.size(); ++i)
             if (row.size() != columns.size())
                 text += "  " + row[i];
