@@ -8,6 +8,7 @@ import http.server
 import json
 import os
 import pathlib
+import shlex
 import shutil
 import socket
 import socketserver
@@ -18,11 +19,17 @@ import threading
 
 from conformance.nodes.images import Archive, busybox, layer
 from conformance.nodes.node_host import WAIT, NodeHost
+from conformance.operators.programs import CACHE, QUICKLY, go
 from harness import COXCTL, COXSWAIN, SOURCE, equal, eventually, main, run
 from harness.manual import Shell, log_in, new_host, no_command_was_left_out, page, shells
-from harness.namespaces import DISKS, OWN, NamespaceHost, isolate
+from harness.namespaces import DISKS, INSIDE, OWN, NamespaceHost, isolate
 
 EXPORT_KUBECONFIG = "export KUBECONFIG=/etc/coxswain/admin.kubeconfig"
+CA_FILES = {
+    "cp1": "/etc/coxswain/ca.crt",
+    "w1": "<(sed -n 's/.*certificate-authority-data: //p' /etc/kubernetes/kubelet.conf | base64 -d)",
+}
+GREETER = CACHE / "greeter"
 REGISTRY = "registry.example.com"
 EXPORTER = "system:serviceaccount:monitoring:exporter"
 WIDGETS = """
@@ -121,8 +128,15 @@ def they_are_configured() -> None:
 
 
 def their_keys_are_changed() -> None:
+    new_host("first", 41)
     page("encryption.md").run()
+    power_off("first")
+    new_host("w1", 42).run("mkdir", "-p", "/etc/kubernetes/pki")
+    kubelet = NamespaceHost.all["cp1"].coxctl("kubeconfig", "create", "--user=system:node:w1", "--group=system:nodes")
+    shells["w1"].write("/etc/kubernetes/kubelet.conf", kubelet)
     page("certificates.md").run()
+    cas = [shells[name].run("cat " + file) for name, file in CA_FILES.items()]
+    equal(cas[0], cas[1], "the kubelet's kubeconfig has the new CA")
 
 
 def a_mistake_is_undone() -> None:
@@ -208,9 +222,26 @@ def a_release_is_rolled_out() -> None:
 def clusters_are_used_in_tests() -> None:
     shells[""] = Shell()
     (shells[""].home / "examples").symlink_to(SOURCE / "examples")
-    for name in "local-clusters.md", "hollow-nodes.md", "envtest.md", "scenarios.md", "chaos.md":
+    (shells[""].home / "stage").symlink_to(SOURCE / ".cache/kwok/stage")
+    for name in "local-clusters.md", "hollow-nodes.md", "reference/hollow-nodes.md", "scenarios.md", "chaos.md":
         shells[""].exports = ""
         page(name).run()
+
+
+def download_the_operators_modules() -> None:
+    GREETER.mkdir(parents=True, exist_ok=True)
+    shutil.copy(SOURCE / "examples/envtest/greeter_test.go", GREETER)
+    module = "module example.com/greeter\ngo 1.26.0\nrequire sigs.k8s.io/controller-runtime v0.25.0\n"
+    (GREETER / "go.mod").write_text(module)
+    go("mod", "tidy", cwd=GREETER)
+
+
+def an_operator_is_tested() -> None:
+    shells[""] = Shell()
+    shutil.copytree(GREETER, shells[""].home / "greeter")
+    variables = json.loads(go("env", "-json", "GOCACHE", "GOMODCACHE")) | {"GOFLAGS": f"'{QUICKLY[0]}' -vet=off"}
+    shells[""].run("export " + shlex.join(f"{name}={value}" for name, value in variables.items()))
+    page("envtest.md").run()
 
 
 def new_worker(name: str, number: int) -> NodeHost:
@@ -317,6 +348,7 @@ STORIES = {
     "hardening": [a_cluster_is_hardened],
     "upgrade": [a_release_is_rolled_out],
     "local": [clusters_are_used_in_tests],
+    "envtest": [an_operator_is_tested],
     "tutorial": [an_application_is_reached_from_outside],
     "worker": [a_worker_pulls_private_images],
 }
@@ -325,5 +357,7 @@ if len(sys.argv) == 1:
     sys.exit(max(subprocess.run([sys.executable, __file__, story], check=False).returncode != 0 for story in STORIES))
 if sys.argv[1] not in STORIES:
     sys.exit(f"unknown story {sys.argv[1]!r}; the stories are {', '.join(STORIES)}")
+if sys.argv[1] == "envtest" and INSIDE not in os.environ:
+    download_the_operators_modules()
 isolate()
 main([*STORIES[sys.argv[1]], no_command_was_left_out])

@@ -8,6 +8,7 @@ written on the host of the next command. In output, `~` stands for the home dire
 With COXSWAIN_RECORD=1, output that is missing or differs is written to the page instead of failing the test.
 """
 
+import contextlib
 import dataclasses
 import functools
 import os
@@ -16,6 +17,7 @@ import re
 import shlex
 import subprocess
 import time
+from collections.abc import Iterator
 
 from harness.checks import Failure, equal
 from harness.commands import BUILD, KUBECTL, SOURCE, run, scratch
@@ -29,7 +31,6 @@ READS = re.compile(
     r"|curl |grep |tail "
 )
 ABBREVIATIONS = {r"--token \S+": "--token TOKEN", r"sha256:[0-9a-f]{64}": "sha256:HASH"}
-ERASE_LINE = "\x1b[K"
 IS_RECORDING = os.environ.get("COXSWAIN_RECORD") == "1"
 
 
@@ -80,12 +81,9 @@ class Shell:
             stdin=text,
         )
 
-    def run(self, command: str) -> tuple[int, list[str]]:
-        """The exit code, and the lines on the terminal."""
-        if command.startswith("export "):
-            self.exports += command + "\n"
+    def _login(self) -> list[object]:
         path = f"{BUILD.resolve() / 'tools'}:{pathlib.Path(KUBECTL).parent}:{os.environ['PATH']}"
-        login = [
+        return [
             "env",
             "-iC",
             self.home,
@@ -95,12 +93,29 @@ class Shell:
             "TERM=dumb",
             "NO_COLOR=1",
         ]
+
+    @contextlib.contextmanager
+    def running(self, command: str) -> Iterator[None]:
+        """A command that stays in the foreground, as in a second terminal. It is killed afterwards."""
+        words = self.inside([*self._login(), "bash", "-c", f"exec {command}"])
+        with subprocess.Popen(words, stderr=subprocess.DEVNULL) as process:
+            try:
+                yield
+            finally:
+                process.kill()
+
+    def run(self, command: str) -> tuple[int, list[str]]:
+        """The exit code, and the lines on the terminal."""
+        if command.startswith("export "):
+            self.exports += command + "\n"
         terminal = ["script", "-qec", f"set -o pipefail\n{self.exports}{command}", os.devnull]
-        done = subprocess.run(self.inside(login + terminal), input=b"", capture_output=True, timeout=400, check=False)
-        lines = (done.stdout + done.stderr).decode().replace(ERASE_LINE, "").rstrip().split("\n")
+        done = subprocess.run(
+            self.inside(self._login() + terminal), input=b"", capture_output=True, timeout=400, check=False
+        )
+        lines = re.split(r"\r?\n", (done.stdout + done.stderr).decode())
         # After a carriage return, as in a progress display, a line is written over.
-        lines = [line.rstrip().rpartition("\r")[2] for line in lines]
-        return done.returncode, [] if lines == [""] else lines
+        text = "\n".join(line.rpartition("\r")[2].rstrip() for line in lines)
+        return done.returncode, text.rstrip().splitlines()
 
 
 shells: dict[str, Shell] = {}  # by the name in the prompt
@@ -150,6 +165,7 @@ class Page:
         text = self.path.read_text()
         self.lines = text.splitlines()
         self.steps: list[Step] = []
+        self.scripts: dict[str, str] = {}  # the last `sh` block under each heading
         section, files = "", {}
         for match in re.finditer(r"^#+ ([^\n]*)|^( *)```(\w*)\n(.*?)^ *```$", text, re.S | re.M):
             heading, indent, language, body = match.groups()
@@ -157,6 +173,8 @@ class Page:
                 section = heading
                 continue
             lines = [line.removeprefix(indent) for line in body.splitlines()]
+            if language == "sh":
+                self.scripts[section] = "\n".join(lines)
             if language != "console":
                 if path := re.fullmatch(r"# (\S+)", lines[0]):
                     files[path[1]] = "\n".join([*lines[1:], ""])

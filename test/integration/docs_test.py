@@ -3,15 +3,16 @@
 tools/dev conformance manual runs the examples of the other task pages."""
 
 import difflib
+import json
 import pathlib
 import re
-import subprocess
 
 from harness import (
     BUILD,
     COXCTL,
-    COXSWAIN,
+    KUBECTL,
     SOURCE,
+    Cluster,
     Failure,
     Skip,
     contains,
@@ -24,6 +25,7 @@ from harness import (
     scratch,
 )
 from harness.manual import Shell, new_host, no_command_was_left_out, page, shells
+from simulations import pdb, spread, workload
 from tools import build_site
 from tools import generate_reference as reference
 
@@ -47,10 +49,25 @@ def the_reference_is_current():
             )
 
 
-def the_simulation_example_runs():
-    (shells[""].home / "examples").symlink_to(SOURCE / "examples")
+def the_simulation_examples_run():
+    """The chart of the pull request drops the rule that spreads its pods over zones."""
+    require(KUBECTL, pathlib.Path(KUBECTL).with_name("helm"))
+    shell = shells[""]
+    (shell.home / "examples").symlink_to(SOURCE / "examples")
+    for chart, rules in {"main/chart": spread("web"), "chart": {}}.items():
+        objects = workload("web", 3, **rules), pdb("web", maxUnavailable=1)
+        shell.write(f"{chart}/Chart.yaml", "{apiVersion: v2, name: web, version: 1.0.0}")
+        shell.write(f"{chart}/templates/web.yaml", "\n---\n".join(map(json.dumps, objects)))
+    cluster = Cluster("--members", 1, "--hollow-nodes", 2)
+    cluster.kubectl("create", "deployment", "cart", "--image=cart")
+    cluster.kubectl("expose", "deployment/cart", "--port=80")
+    cluster.kubectl("rollout", "status", "deployment/cart")
+    shell.write(".kube/config", pathlib.Path(cluster.kubeconfig).read_text())
     page("simulate.md").run()
-    contains((shells[""].home / "report.html").read_text(), "evictedPods")
+    cluster.close()
+    (shell.home / ".kube/config").unlink()
+    contains((shell.home / "report.html").read_text(), "evictedPods")
+    contains((shell.home / "comment.md").read_text(), "default/web")
 
 
 def the_examples_without_hosts_run():
@@ -60,17 +77,14 @@ def the_examples_without_hosts_run():
     try:
         for name in "command-line.md", "coxctl.md", "locks.md", "scheduler.md":
             page(name).run()
+        page("datastore-auth.md").run("Before you enable it")
     finally:
         shells[""].run("coxctl cluster down")
     shells[""].exports = ""
-    command = [COXSWAIN, "store", "--insecure", "--data-dir", scratch() + "/store"]
-    with subprocess.Popen(command, stderr=subprocess.DEVNULL) as store:
-        try:
-            eventually("it serves", lambda: run(COXCTL, "status", "--endpoints=127.0.0.1:2379"))
-            page("datastore.md").run()
-            page("datastore-auth.md").run()
-        finally:
-            store.kill()
+    with shells[""].running(page("datastore.md").scripts["Try it"]):
+        eventually("it serves", lambda: run(COXCTL, "status", "--endpoints=127.0.0.1:2379"))
+        page("datastore.md").run()
+        page("datastore-auth.md").run()
 
 
 def the_install_examples_run():
@@ -124,7 +138,7 @@ def the_metrics_reference_matches_a_running_server():
 main(
     [
         the_reference_is_current,
-        the_simulation_example_runs,
+        the_simulation_examples_run,
         the_examples_without_hosts_run,
         the_install_examples_run,
         no_command_was_left_out,

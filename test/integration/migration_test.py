@@ -313,11 +313,14 @@ def the_rollback_survives_kills():
         is_rejected(ROLL_BACK, "kube-apiserver could not read all objects")
 
     def roll_back(node):
-        for line in ("no longer accepts writes", "waiting for the kubelet") if node is nodes[0] else ():
-            execute(node, ROLL_BACK, kill_at=line)
-        # As when SSH drops: after its first line, the command gets SIGHUP and its output is closed.
-        hang_up = "{ read -r pid; read -r; kill -HUP $pid || true; }"
-        execute(node, f"set -o pipefail; sh -c 'echo $$; exec {ROLL_BACK.strip()}' 2>&1 | {hang_up}")
+        kills = ("no longer accepts writes", "waiting for the kubelet") if node is nodes[0] else ()
+        output = "".join(execute(node, ROLL_BACK, kill_at=line) for line in kills)
+        if kills and IS_AS_ON_THE_PAGE:
+            the_page_shows("Roll back", output + execute(node, ROLL_BACK))
+        else:
+            # As when SSH drops: after its first line, the command gets SIGHUP and its output is closed.
+            hang_up = "{ read -r pid; read -r; kill -HUP $pid || true; }"
+            execute(node, f"set -o pipefail; sh -c 'echo $$; exec {ROLL_BACK.strip()}' 2>&1 | {hang_up}")
         equal(file_of(node, "/etc/coxswain").exists(), False)
 
     on_each(nodes, roll_back)

@@ -15,9 +15,7 @@ from harness.machine_copy import Machine, root
 from harness.manual import no_command_was_left_out, page
 
 PAGE = page("replace-etcd.md")
-PAUSE, STOP_PATRONI, STOP, START_PATRONI, RESUME, SWITCH_BACK = re.findall(
-    r"^```sh\n(.*?)^```$", PAGE.path.read_text(), re.S | re.M
-)
+PAUSE, STOP_PATRONI, STOP, START_PATRONI, RESUME = re.findall(r"^```sh\n(.*?)^```$", PAGE.path.read_text(), re.S | re.M)
 VARIABLES = STOP.partition("\n")[2]
 NUMBERS = 1, 2, 3
 hosts: list[Machine] = []
@@ -177,7 +175,7 @@ def a_restart_returns_once_the_member_serves() -> None:
 
 
 def they_switch_back() -> None:
-    follow_the_page(lambda host: shell(host, VARIABLES + SWITCH_BACK), "/usr/bin/etcd")
+    follow_the_page(lambda host: follow(host, "Switch back to etcd"), "/usr/bin/etcd")
     contains(state(), '"coxswain"')
 
 
