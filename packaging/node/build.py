@@ -16,7 +16,7 @@ HERE = pathlib.Path(__file__).resolve().parent
 WORK = HERE.parents[1] / ".cache/node"
 ROOT = WORK / "package"
 TREE = ROOT / "usr/lib/coxswain-node"
-REVISION = 2  # raise it when anything but the Kubernetes version changes
+REVISION = 3  # raise it when anything but the Kubernetes version changes
 RUNC = "github.com/opencontainers/runc@v1.6.1"  # it needs cgo, so it shares nothing with go.mod's programs
 PAUSE = "registry.k8s.io/pause:3.10.2"
 FLANNEL = "github.com/flannel-io/flannel"
@@ -26,7 +26,7 @@ Version: {version}
 Architecture: {architecture}
 Maintainer: {maintainer}
 Installed-Size: {kib}
-Depends: iproute2, libc6 (>= {libc}), libseccomp2, nftables
+Depends: iproute2, nftables
 Recommends: ca-certificates
 Section: admin
 Priority: optional
@@ -87,7 +87,9 @@ def build_programs() -> None:
     compiler = "-gcflags=all=-l -dwarf=false", "-gcflags=std=-dwarf=false"
     install = "go", "install", "-trimpath", "-buildvcs=false", *compiler, linker
     run(*install, "-tags=selinux,notest,grpcnotrace", "tool", "./coredns", "./flanneld")
-    run(*install, "-tags=seccomp", RUNC, CGO_ENABLED="1")
+    # Static, like the other programs, so that the package does not depend on the build host's C library.
+    static = linker + " -linkmode=external -extldflags=-static"
+    run(*install, static, "-tags=seccomp,netgo,osusergo", RUNC, CGO_ENABLED="1")
 
 
 def tar_of(files: dict[str, bytes]) -> bytes:
@@ -118,7 +120,8 @@ def licenses() -> str:
     found = re.findall(r"^\t(?:mod|dep|=>)\t(\S+)\t(\S+)\th1:", run("go", "version", "-m", TREE / "bin"), re.M)
     cache = pathlib.Path(run("go", "env", "GOMODCACHE"))
     directories = {run("go", "env", "GOVERSION"): pathlib.Path(run("go", "env", "GOROOT"))}
-    directories["glibc, in the pause image"] = pathlib.Path("/usr/share/doc/libc6")
+    directories["glibc, in runc and the pause image"] = pathlib.Path("/usr/share/doc/libc6")
+    directories["libseccomp, in runc"] = pathlib.Path("/usr/share/doc/libseccomp2")
     for name in sorted({"@".join(pair) for pair in found}):
         directories[name] = cache / re.sub("([A-Z])", r"!\1", name).lower()
     out = ""
@@ -143,10 +146,9 @@ def write_packages(directory: pathlib.Path) -> None:
     version = f"{module('k8s.io/kubernetes')[1][1:]}-{REVISION}"
     architecture = run("go", "env", "GOARCH")
     maintainer = f"{os.environ.get('DEBFULLNAME', 'Coxswain')} <{os.environ.get('DEBEMAIL', 'root@localhost')}>"
-    libc = run("getconf", "GNU_LIBC_VERSION").split()[1]
     (ROOT / "DEBIAN").mkdir(exist_ok=True)
     kib = run("du", "-sk", "--apparent-size", TREE).split()[0]
-    control = CONTROL.format(version=version, architecture=architecture, maintainer=maintainer, libc=libc, kib=kib)
+    control = CONTROL.format(version=version, architecture=architecture, maintainer=maintainer, kib=kib)
     (ROOT / "DEBIAN/control").write_text(control)
     for name, line in SCRIPTS.items():
         (ROOT / "DEBIAN" / name).write_text(f"#!/bin/sh\nset -e\n{line}\n")
