@@ -74,6 +74,23 @@ boost::json::value tool_json(std::vector<std::string> command) {
     return api::parse_json(run_tool(std::move(command)).value_or("")).value_or(nullptr);
 }
 
+std::vector<std::string> find_confinements(const HostFacts& host) {
+    std::vector<std::string> out;
+    for (const auto& [capability, name] :
+         {std::pair(CAP_SYS_ADMIN, "CAP_SYS_ADMIN"), {CAP_NET_ADMIN, "CAP_NET_ADMIN"}})
+        if (::prctl(PR_CAPBSET_READ, capability) == 0)
+            out.push_back(fmt::format("root lacks {}", name));
+    // With cgroup v1, systemd makes the directory of the hierarchies read-only on any host.
+    for (const std::string path :
+         {"/proc/sys/net", host.has_cgroup_v2 ? "/sys/fs/cgroup" : "/sys/fs/cgroup/memory"})
+        if (is_present(path) && (file_system_of(path).f_flags & ST_RDONLY) != 0)
+            out.push_back(path + " is read-only");
+    // The initial user namespace maps all 2^32 - 1 IDs.
+    if (const auto ids = base::read_file("/proc/self/uid_map"); ids && !has_text(ids, "4294967295"))
+        out.emplace_back("root is that of a user namespace");
+    return out;
+}
+
 void find_network_obstacles(const HostFacts& host, HostObstacles* out) {
     const std::string nft = host.program("nft"), ip = host.program("ip");
     const std::map<std::string, std::vector<std::string>> trials{
@@ -98,6 +115,8 @@ void find_network_obstacles(const HostFacts& host, HostObstacles* out) {
     }
     for (const std::string& resolver : nameservers_in(host_resolv_conf()))
         out->routed.push_back(resolver + "/32");
+    // DNS's own address does not exist yet. Only a wildcard listener also takes this one.
+    out->has_wildcard_resolver = !can_listen("127.53.53.53", 53);
     out->lacks_default_route =
         tool_json({ip, "-json", "route", "show", "default"}) == boost::json::array();
     for (const auto& entry : array_at(tool_json({nft, "--json", "list", "chains"}), "/nftables")) {
@@ -145,6 +164,12 @@ void judge_network(const ClusterProfile& cluster, const HostObstacles& found, Ho
     for (const int port : found.used_ports)
         out->errors.push_back(fmt::format(
             "Port {0} is in use. Stop the process that ss -ltnp sport = {0} shows.", port));
+    if (cluster.is_built_in() && found.has_wildcard_resolver)
+        out->errors.push_back(fmt::format(
+            "A resolver listens on port 53 of every address, and the cluster's DNS needs {}. Give "
+            "the process that ss -ltnp sport = 53 shows a list of addresses: for dnsmasq, set "
+            "bind-interfaces and listen-address.",
+            cluster.dns_address));
     for (const auto& [key, text] : {std::pair("cluster-cidr", cluster.pod_cidr),
                                     {"service-cluster-ip-range", cluster.service_cidr}}) {
         const auto own = api::read_cidr(text);
@@ -186,6 +211,25 @@ void judge_network(const ClusterProfile& cluster, const HostObstacles& found, Ho
             "Without a default route, the host itself cannot reach Services. Add one, or a route "
             "for " +
             cluster.service_cidr + ".");
+}
+
+void judge_cgroups(const HostObstacles& found, HostVerdict* out) {
+    for (const std::string& name : found.missing_cgroups)
+        out->errors.push_back(
+            found.has_nested_cgroup
+                ? fmt::format("This container lacks the {} cgroup. Enable that controller in "
+                              "cgroup.subtree_control of its parent, on the container's host.",
+                              name)
+                : fmt::format("The {0} cgroup is disabled. Remove cgroup_disable={0} from the "
+                              "kernel's command line, or on a Raspberry Pi add cgroup_enable={0}, "
+                              "and reboot.",
+                              name));
+    // See "No Internal Process Constraint" in the kernel's cgroup-v2.rst.
+    if (found.has_busy_cgroup)
+        out->errors.emplace_back(
+            "This container's processes are in its top cgroup, so the kubelet cannot create "
+            "cgroups for pods. Move them with: mkdir /sys/fs/cgroup/init; for p in $(cat "
+            "/sys/fs/cgroup/cgroup.procs); do echo $p >/sys/fs/cgroup/init/cgroup.procs; done");
 }
 
 }  // namespace
@@ -259,7 +303,11 @@ HostFacts inspect_host(const WorkerConfig& config) {
 }
 
 HostObstacles find_obstacles(const WorkerConfig& config, const HostFacts& host) {
-    HostObstacles out;
+    HostObstacles out{find_confinements(host)};
+    // The real root has no type.
+    out.has_nested_cgroup = is_present("/sys/fs/cgroup/cgroup.type");
+    out.has_busy_cgroup =
+        out.has_nested_cgroup && has_text(base::read_file("/sys/fs/cgroup/cgroup.procs"), "\n");
     const std::string controllers =
         boost::trim_copy(base::read_file("/sys/fs/cgroup/cgroup.controllers").value_or("")) + " ";
     for (const std::string name : {"cpu", "cpuset", "memory", "pids"})
@@ -304,12 +352,16 @@ HostVerdict judge_host(const WorkerConfig& config, const ClusterProfile& cluster
                        const HostFacts& host, const HostObstacles& found) {
     HostVerdict out;
     judge_programs(config, cluster, host, &out);
+    // The trials fail for the same reason, so their findings would name the wrong cause.
+    if (!found.confinements.empty()) {
+        out.errors.push_back(
+            fmt::format("This looks like an unprivileged container: {}. A worker needs a host, or "
+                        "a container such as that of docker run --privileged.",
+                        fmt::join(found.confinements, ", ")));
+        return out;
+    }
     judge_network(cluster, found, &out);
-    for (const std::string& name : found.missing_cgroups)
-        out.errors.push_back(fmt::format(
-            "The {0} cgroup is disabled. Remove cgroup_disable={0} from the kernel's command line, "
-            "or on a Raspberry Pi add cgroup_enable={0}, and reboot.",
-            name));
+    judge_cgroups(found, &out);
     for (const std::string& path : found.unusable_paths)
         out.errors.push_back(path +
                              " is on a read-only or noexec file system. Remount that with "

@@ -33,6 +33,7 @@ struct HostFacts {
 
 // What may stand in the way of a new worker.
 struct HostObstacles {
+    std::vector<std::string> confinements;  // what an unprivileged container withholds, as clauses
     std::set<std::string> missing_cgroups;
     std::map<std::string, std::string> missing_modules;  // the error of a trial, by module
     std::vector<std::string> unusable_paths;             // read-only or noexec
@@ -41,6 +42,9 @@ struct HostObstacles {
     std::vector<std::string> routed;     // those behind a gateway, and the resolvers as CIDRs
     std::vector<std::string> cni_files;  // that the host's runtime would prefer to ours
     std::vector<std::string> firewalls;  // the nftables chains that drop by default
+    bool has_nested_cgroup = false;      // /sys/fs/cgroup is a container's part of cgroup v2
+    bool has_busy_cgroup = false;        // that part has processes at its top
+    bool has_wildcard_resolver = false;  // on port 53 of every address
     bool has_legacy_iptables = false;
     bool has_other_kubelet = false;
     bool has_other_containerd = false;  // at kDefaultRuntime

@@ -65,6 +65,7 @@ class WorkerService {
             step("node", 5s, [this] { return follow_node(); });
             // A kubelet registers its Node only once.
             if (lacks_node_) repair("node", 60s, [this] { return supervisor_.stop("kubelet"); });
+            step("reserve", 5s, [] { return keep_runtime_reserve(worker_file("reserve")); });
             step("disk", 15s, [] { return check_volume_space(api::kLocalVolumes); });
             if (!node_.is_null() && run(plan_kube_proxy(view_)))
                 step("services", 10s, [this] { return keep_service_rules(); });

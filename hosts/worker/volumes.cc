@@ -1,7 +1,10 @@
 #include "hosts/worker/volumes.h"
 
+#include <absl/cleanup/cleanup.h>
+#include <fcntl.h>
 #include <fmt/format.h>
 #include <sys/stat.h>
+#include <unistd.h>
 
 #include <boost/json.hpp>
 #include <cerrno>
@@ -19,6 +22,8 @@ namespace tools {
 namespace json = boost::json;
 
 namespace {
+
+constexpr std::uint64_t kFullMiB = 64;
 
 base::Status create_volume_directory(const std::string& path) {
     // Any user of the pod may write. On the host, its parent keeps others out.
@@ -76,7 +81,6 @@ base::Status serve_volumes(const json::value& node, const VolumeReader& read,
 }
 
 base::Status check_volume_space(const std::string& directory) {
-    constexpr std::uint64_t kFullMiB = 64;
     std::error_code ec;
     const std::uint64_t free = std::filesystem::space(directory, ec).available >> 20;
     if (ec || free >= kFullMiB) return {};
@@ -90,6 +94,23 @@ base::Status check_volume_space(const std::string& directory) {
         "The disk is full, and its largest volume is {0}, with {1} MiB. Delete files in "
         "it, or the pods and the PVC that kubectl get pv {0} names.",
         largest.second, largest.first));
+}
+
+base::Status keep_runtime_reserve(const std::string& path) {
+    constexpr off_t kReserveBytes = 16 << 20, kSliceBytes = 256 << 10;
+    const int fd = ::open(path.c_str(), O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
+    if (fd < 0) return base::errno_error(errno, path);
+    const absl::Cleanup close = [fd] { ::close(fd); };
+    const off_t size = ::lseek(fd, 0, SEEK_END);
+    if (base::free_bytes(path) >> 20 >= 2 * kFullMiB) {
+        const int error = size < kReserveBytes ? ::posix_fallocate(fd, 0, kReserveBytes) : 0;
+        return error == 0 ? base::Status() : base::errno_error(error, path);
+    }
+    // Only a trial tells whether root can write: ext4 counts blocks as free that nobody gets.
+    const bool is_full = ::posix_fallocate(fd, size, kSliceBytes / 4) == ENOSPC;
+    if (::ftruncate(fd, is_full ? std::max<off_t>(0, size - kSliceBytes) : size) != 0)
+        return base::errno_error(errno, path);
+    return {};
 }
 
 }  // namespace tools

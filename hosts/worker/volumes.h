@@ -22,4 +22,9 @@ base::Status serve_volumes(const boost::json::value& node, const VolumeReader& r
 // free.
 base::Status check_volume_space(const std::string& directory);
 
+// A runtime must write a file to record that a container has ended, so on a full disk no pod could
+// be deleted. This allocates the file `path` while there is space. Each call that finds no free
+// block gives up only a slice of it, because a pod that still writes takes what it gets.
+base::Status keep_runtime_reserve(const std::string& path);
+
 }  // namespace tools

@@ -47,6 +47,12 @@ TEST(Worker, EachObstacleHasOneFinding) {
     expect_part(verdict_on(view, {.cni_files = {"10-calico.conflist"}}), "10-calico.conflist");
     expect_part(verdict_on(view, {.missing_cgroups = {"memory"}}), "error: The memory cgroup");
     expect_part(verdict_on(view, {.missing_modules = {{"vxlan", ""}}}), "modprobe vxlan");
+    expect_part(verdict_on(view, {.confinements = {"a", "b"}, .missing_modules = {{"veth", ""}}}),
+                "error: This looks like an unprivileged container: a, b.");
+    expect_part(verdict_on(view, {.missing_cgroups = {"cpuset"}, .has_nested_cgroup = true}),
+                "error: This container lacks the cpuset cgroup");
+    expect_part(verdict_on(view, {.has_busy_cgroup = true}), "error: This container's processes");
+    expect_part(verdict_on(view, {.has_wildcard_resolver = true}), "error: A resolver listens");
     expect_part(verdict_on(view, {.used_ports = {10250}}), "error: Port 10250");
     expect_part(verdict_on(view, {.has_legacy_iptables = true}), "warning: The rules of iptables");
     expect_part(verdict_on(view, {.has_other_kubelet = true}), "error: Another kubelet");

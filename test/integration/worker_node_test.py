@@ -4,10 +4,11 @@
 import http.server
 import os
 import socketserver
+import sys
 import threading
 
 from conformance.nodes.node_host import STATE, NodeHost, join_line
-from harness import BUILD, SOURCE, contains, equal, eventually, kubectl, main, require, run
+from harness import BUILD, COXCTL, SOURCE, contains, equal, eventually, kubectl, main, require, run
 from harness.namespaces import DISKS, OWN, isolate
 from harness.readme_blocks import INIT
 
@@ -46,6 +47,32 @@ def an_unfit_host_is_not_changed() -> None:
     first.sh(f"ip route delete 10.244.7.0/24; mount -o remount,bind,rw,exec {STATE}; nft flush ruleset")
 
 
+def a_wildcard_resolver_and_a_route_into_the_service_range_are_named() -> None:
+    def check(address: str) -> tuple[int, str]:
+        listen = f"import socket, subprocess, sys; s = socket.create_server(('{address}', 53))"
+        script = f"{listen}; sys.exit(subprocess.call(sys.argv[1:]))"
+        code, output = first.run(sys.executable, "-c", script, COXCTL, "init", "--worker", "--dry-run", check=False)
+        return code, output
+
+    first.sh(f"ip route add 10.100.0.0/16 via {OWN}")
+    for text in "A resolver listens on port 53 of every address", "10.100.0.0/16 overlaps":
+        contains(check("0.0.0.0")[1], text)
+    first.sh("ip route delete 10.100.0.0/16")
+    equal(check("127.0.0.53")[0], 0)
+
+
+def an_unprivileged_container_is_named() -> None:
+    read_only = "unshare", "--mount", "sh", "-c", 'mount -o bind,ro /proc/sys /proc/sys; exec "$@"', "sh"
+    for confine, cause in (
+        (("setpriv", "--bounding-set=-sys_admin,-net_admin"), "root lacks CAP_SYS_ADMIN, root lacks CAP_NET_ADMIN"),
+        (read_only, "/proc/sys/net is read-only"),
+        (("unshare", "--map-root-user"), "root is that of a user namespace"),
+    ):
+        code, output = first.run(*confine, COXCTL, "init", "--worker", "--dry-run", check=False)
+        contains(output, f"an unprivileged container: {cause}.")
+        equal((code, "modprobe" in output), (1, False), output)
+
+
 def a_flanneld_that_needs_iptables_is_reported() -> None:
     def check(version: str) -> str:
         first.write("/opt/flannel/flanneld", f"#!/bin/sh\necho {version} >&2\n")
@@ -61,7 +88,8 @@ def a_flanneld_that_needs_iptables_is_reported() -> None:
 
 def init_ends_with_a_ready_node() -> None:
     first.write("/etc/cni/net.d/00-old.conflist", '{"cniVersion": "0.3.1", "name": "o", "plugins": [{"type": "gone"}]}')
-    printed.append(first.sh(f"PATH={BUILD}/tools:$PATH\n{INIT}", timeout=300))
+    printed.append(first.sh(f"PATH={BUILD}/tools:$PATH\n{INIT}", timeout=300, errors=True))
+    contains(printed[0], "without systemd, nothing starts this node after a reboot")
     contains(first.run("nft", "list", "ruleset"), "10.96.0.1 ")
     equal(first.kubectl("get", "nodes", "--no-headers").split()[:3], ["a", "Ready", "control-plane"])
     contains(
@@ -178,11 +206,23 @@ def leave_keeps_volumes_and_mounted_data() -> None:
 
 def a_member_that_is_no_worker_reaches_webhooks() -> None:
     output = second.coxctl("init", "--set=pod-network: flannel", "--set=shutdown-delay-duration: 0s")
-    first.coxctl(*join_line(output, "--worker-only"))
+    contains(first.coxctl(*join_line(output, "--worker-only"), errors=True), "without systemd, nothing starts")
     second.add_webhook("a")
     second.call_webhook()
     second.await_doctor()
     first.await_doctor("This worker is healthy")
+
+
+def a_pod_is_deleted_without_a_free_block() -> None:
+    """The runtime must record that its container has ended."""
+    used_mb = int(run("df", "-m", "--output=used", first.disk).split()[1])
+    run("mount", "-o", f"remount,size={used_mb + 4}m", first.disk)
+    contains(first.sh("cat /dev/zero >/var/lib/filler", check=False)[1], "No space left")
+    second.kubectl("delete", "pod/hook", "--grace-period=1", "--timeout=150s")
+    run("mount", "-o", "remount,size=4096m", first.disk)
+
+
+def a_worker_leaves_without_its_control_plane() -> None:
     second.coxctl("stop")
     first.coxctl("leave", "--delete-volumes")
     equal(first.sh(f"ls {STATE}"), "images\n")
@@ -191,6 +231,8 @@ def a_member_that_is_no_worker_reaches_webhooks() -> None:
 main(
     [
         an_unfit_host_is_not_changed,
+        a_wildcard_resolver_and_a_route_into_the_service_range_are_named,
+        an_unprivileged_container_is_named,
         a_flanneld_that_needs_iptables_is_reported,
         init_ends_with_a_ready_node,
         snapshot_list_shows_local_files,
@@ -205,5 +247,7 @@ main(
         pods_outlive_a_restart,
         leave_keeps_volumes_and_mounted_data,
         a_member_that_is_no_worker_reaches_webhooks,
+        a_pod_is_deleted_without_a_free_block,
+        a_worker_leaves_without_its_control_plane,
     ]
 )

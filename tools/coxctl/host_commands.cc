@@ -81,7 +81,14 @@ void say_ready(const MasterHost& host) {
         say("{} is voting in the cluster as an arbiter", host.name());
 }
 
+void warn_without_systemd() {
+    if (!has_systemd())
+        say("warning: without systemd, nothing starts this node after a reboot or a crash. It "
+            "keeps its data, so have your init system run coxctl start");
+}
+
 void end_well(const MasterHost& host) {
+    warn_without_systemd();
     say_ready(host);
     if (!host.serves_api()) return;
     fmt::print("export KUBECONFIG={}\n", shell_word(host.files().kubeconfig()));
@@ -304,7 +311,11 @@ base::Status join() {
     flags.join.dry_run = flags.dry_run;
     if (flags.is_arbiter) flags.join.role = NodeRole::kArbiter;
     TRY_VOID(read_worker_flags());
-    if (flags.is_only_worker) return join_worker(flags.worker, flags.join);
+    if (flags.is_only_worker) {
+        TRY_VOID(join_worker(flags.worker, flags.join));
+        warn_without_systemd();
+        return {};
+    }
     if (flags.is_worker)
         flags.join.check = [](const MasterHost& host, const ApiEndpoint& api) -> base::Status {
             TRY(const Config config, host.config());
