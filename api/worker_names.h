@@ -9,6 +9,9 @@ namespace api {
 inline constexpr const char* kWorkerLabel = "coxswain-worker";
 // An annotation with what does not work on the host, one problem in each line.
 inline constexpr const char* kWorkerProblems = "coxswain-problems";
+// An annotation with the ports that programs on the host listen on, such as "TCP/22 UDP/68". A Node
+// has it only while LoadBalancer Services get the Nodes' addresses.
+inline constexpr const char* kHostPorts = "coxswain-host-ports";
 
 inline constexpr const char* kLocalProvisioner = "coxswain/local";
 // On the worker. It has a directory for each PV.

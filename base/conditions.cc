@@ -58,8 +58,10 @@ constexpr ConditionRule kConditionRules[] = {
     {ConditionType::kDataDirectory, "data-directory", "cannot write to its data directory",
      "Free some space there, and look for disk errors with dmesg.", seconds(0), kUntilSuccess},
     {ConditionType::kDerivedObjects, "derived-objects",
-     "cannot update the ConfigMaps that derive from the specification",
-     "Check that no admission webhook or policy rejects them.", minutes(1), minutes(2)},
+     "cannot update the objects that derive from the specification",
+     "Correct the manifest, if the error names one. Check that no admission webhook or policy "
+     "rejects them.",
+     minutes(1), minutes(2)},
     {ConditionType::kHostFiles, "host-files", "cannot renew its certificates and keys",
      "Make its host directory writable, and check that it has the cluster's cluster.key.",
      seconds(1), minutes(2)},

@@ -15,6 +15,7 @@
 #include "controllers/housekeeping/storage_migration.h"
 #include "controllers/network/endpoint_mirroring.h"
 #include "controllers/network/endpoints.h"
+#include "controllers/network/load_balancers.h"
 #include "controllers/network/node_ranges.h"
 #include "controllers/network/service_ranges.h"
 #include "controllers/nodes/device_eviction.h"
@@ -77,6 +78,13 @@ std::vector<Row> all() {
          with_events(make_endpointslice, "endpoint-slice-controller")},
         {"endpoint_mirroring", "endpointslicemirroring-controller",
          with_events(make_endpoint_mirroring, "endpoint-slice-mirroring-controller")},
+        {"load_balancers", "service-controller",
+         [](const Parts& p) {
+             return make_load_balancers(p.loop, p.client, p.informers,
+                                        p.events("service-controller"),
+                                        p.options.load_balancers.value_or(LoadBalancerOptions()));
+         },
+         [](const ManagerOptions& options) { return options.load_balancers.has_value(); }},
         {"namespace", "namespace-controller", plain(make_namespace)},
         {"garbage_collector", "generic-garbage-collector",
          with_events(make_garbage_collector, "garbage-collector-controller")},

@@ -39,6 +39,8 @@ struct Row {
     std::string_view service_account;
     // Null when the options leave it out.
     std::function<std::unique_ptr<api::Controller>(const Parts&)> make;
+    // If it returns false, not even the service account is created. Null means true.
+    bool (*is_wanted)(const ManagerOptions&) = nullptr;
 };
 
 std::vector<Row> all();

@@ -37,6 +37,7 @@ class Term {
         };
         for (const Row& row : all()) {
             if (options.disabled.contains(row.name)) continue;
+            if (row.is_wanted != nullptr && !row.is_wanted(options)) continue;
             const auto own = client_of(row.service_account);
             const auto recorder = [&](const char* component) -> api::EventRecorder& {
                 api::EventRecorderOptions o;

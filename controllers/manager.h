@@ -13,6 +13,7 @@
 #include "client/leader_election.h"
 #include "controllers/auth/certificates.h"
 #include "controllers/network/address_blocks.h"
+#include "controllers/network/load_balancer_options.h"
 #include "controllers/settings.h"
 #include "controllers/workloads/autoscaler.h"
 
@@ -46,6 +47,8 @@ struct ManagerOptions {
     DisabledControllers disabled;
     // For the pods of each node, one of each family; none: others give them addresses.
     std::vector<AddressBlocks> node_ranges;
+    // Only a cluster with coxctl's workers has that controller.
+    std::optional<LoadBalancerOptions> load_balancers;
 };
 
 class Manager {

@@ -17,6 +17,7 @@
 #include "hosts/node/cluster_lock.h"
 #include "hosts/node/node_call.h"
 #include "hosts/objects/derived_objects.h"
+#include "hosts/objects/spec_manifests.h"
 #include "hosts/settings/trial.h"
 
 namespace tools {
@@ -207,10 +208,13 @@ class Agent final : public NodeAgent {
         constexpr int kQuickAttempts = 20;
         if (!is_reconciling_.exchange(true))
             pool(Queue::kSlow).submit([this, now] {
-                const auto done = reconcile_derived_objects(node_.host);
-                base::report_attempt(base::ConditionType::kDerivedObjects, "", done);
+                const auto derived = reconcile_derived_objects(node_.host);
+                base::report_attempt(base::ConditionType::kDerivedObjects, "", derived);
+                const auto applied = apply_spec_manifests(node_.host);
+                base::report_attempt(base::ConditionType::kDerivedObjects, "manifests", applied);
+                const auto& done = derived ? applied : derived;
                 if (!done && ++failures_ == kQuickAttempts)
-                    LOG_WARN("config", "cannot update the derived ConfigMaps: {}",
+                    LOG_WARN("config", "cannot update the derived objects: {}",
                              done.error().message);
                 if (done || failures_ >= kQuickAttempts) reconciled_ = now;
                 is_reconciling_ = false;

@@ -14,6 +14,7 @@
 #include "base/file.h"
 #include "hosts/local/owned.h"
 #include "hosts/node/config_check.h"
+#include "hosts/objects/spec_manifests.h"
 
 namespace tools {
 
@@ -64,20 +65,12 @@ base::Result<json::value> write_manifest(const Cluster& cluster, const std::stri
 }
 
 base::Status apply_manifest(const Cluster& cluster, const Manifest& object) {
-    const auto slash = object.api_version.find('/');
-    std::string path =
-        slash == std::string::npos
-            ? "/api/"
-            : "/apis/" + net::percent_encode(object.api_version.substr(0, slash)) + "/";
-    path += net::percent_encode(object.api_version.substr(slash + 1));
+    const std::string path = group_version_path(object.api_version);
     const auto discovery = request_json(cluster, "GET", path);
     if (!discovery && !api::is_not_found(discovery.error())) return discovery.error();
-    for (const json::value& resource : array_at(discovery.value_or(nullptr), "/resources")) {
-        const std::string plural = string_at(resource, "/name");
-        if (string_at(resource, "/kind") != object.kind || plural.find('/') != plural.npos)
-            continue;
-        if (value_at(resource, "/namespaced") == true) path += namespace_path(object);
-        TRY_VOID(write_manifest(cluster, path + "/" + plural, object));
+    if (const auto collection =
+            collection_suffix(discovery.value_or(nullptr), {object.kind, object.namespace_name})) {
+        TRY_VOID(write_manifest(cluster, path + *collection, object));
         return {};
     }
     if (object.is_custom)

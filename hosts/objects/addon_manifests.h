@@ -5,6 +5,7 @@
 namespace tools {
 
 inline constexpr const char* kCoreDnsVersion = "v1.14.6";  // as in kubeadm 1.37
+inline constexpr const char* kMetricsServerVersion = "v0.9.0";
 // As in api/facts/releases.tsv.
 inline constexpr const char* kKubeProxyVersions[] = {"v1.34.4", "v1.35.4", "v1.36.3", "v1.37.3"};
 
@@ -152,6 +153,100 @@ spec:
           readOnlyRootFilesystem: true
           allowPrivilegeEscalation: false
           capabilities: {drop: [ALL], add: [NET_BIND_SERVICE]}
+)yaml";
+
+// The objects have the names of upstream's release, so that either can replace the other. The
+// server makes its own certificate, which the API server therefore cannot verify.
+inline constexpr const char* kMetricsServerManifests = R"yaml(
+{apiVersion: v1, kind: ServiceAccount, metadata: {name: metrics-server}}
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata: {name: "system:metrics-server"}
+rules:
+- {verbs: [get], apiGroups: [""], resources: [nodes/metrics]}
+- {verbs: [get, list, watch], apiGroups: [""], resources: [nodes, pods]}
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata:
+  name: "system:aggregated-metrics-reader"
+  labels: {rbac.authorization.k8s.io/aggregate-to-view: "true"}
+rules: [{verbs: [get, list, watch], apiGroups: [metrics.k8s.io], resources: [nodes, pods]}]
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRoleBinding
+metadata: {name: "system:metrics-server"}
+roleRef: {kind: ClusterRole, name: "system:metrics-server"}
+subjects: [{kind: ServiceAccount, namespace: kube-system, name: metrics-server}]
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRoleBinding
+metadata: {name: "metrics-server:system:auth-delegator"}
+roleRef: {kind: ClusterRole, name: "system:auth-delegator"}
+subjects: [{kind: ServiceAccount, namespace: kube-system, name: metrics-server}]
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: RoleBinding
+metadata: {name: metrics-server-auth-reader}
+roleRef: {kind: Role, name: extension-apiserver-authentication-reader}
+subjects: [{kind: ServiceAccount, namespace: kube-system, name: metrics-server}]
+---
+apiVersion: v1
+kind: Service
+metadata: {name: metrics-server, labels: &labels {k8s-app: metrics-server}}
+spec:
+  selector: *labels
+  ports: [{name: https, port: 443, targetPort: https}]
+---
+apiVersion: apps/v1
+kind: Deployment
+metadata: {name: metrics-server, labels: &labels {k8s-app: metrics-server}}
+spec:
+  selector: {matchLabels: *labels}
+  template:
+    metadata: {labels: *labels}
+    spec:
+      serviceAccountName: metrics-server
+      priorityClassName: system-cluster-critical
+      nodeSelector: {kubernetes.io/os: linux}
+      tolerations: [{key: CriticalAddonsOnly, operator: Exists}]
+      volumes: [{name: tmp-dir, emptyDir: {}}]
+      containers:
+      - name: metrics-server
+        image: @IMAGE@
+        args:
+        - --secure-port=10250
+        - --cert-dir=/tmp
+        - --metric-resolution=15s
+        - --kubelet-use-node-status-port
+        - --kubelet-preferred-address-types=InternalIP,ExternalIP,Hostname
+        ports: [{name: https, containerPort: 10250}]
+        volumeMounts: [{name: tmp-dir, mountPath: /tmp}]
+        resources: {requests: {cpu: 100m, memory: 200Mi}}
+        readinessProbe: {httpGet: {scheme: HTTPS, path: /readyz, port: https}, periodSeconds: 5}
+        livenessProbe:
+          httpGet: {scheme: HTTPS, path: /livez, port: https}
+          timeoutSeconds: 5
+          failureThreshold: 6
+        securityContext:
+          runAsNonRoot: true
+          runAsUser: 1000
+          readOnlyRootFilesystem: true
+          allowPrivilegeEscalation: false
+          capabilities: {drop: [ALL]}
+          seccompProfile: {type: RuntimeDefault}
+---
+apiVersion: apiregistration.k8s.io/v1
+kind: APIService
+metadata: {name: v1beta1.metrics.k8s.io}
+spec:
+  group: metrics.k8s.io
+  version: v1beta1
+  service: {namespace: kube-system, name: metrics-server}
+  insecureSkipTLSVerify: true
+  groupPriorityMinimum: 100
+  versionPriority: 100
 )yaml";
 
 }  // namespace tools

@@ -55,18 +55,21 @@ base::Result<std::vector<Addon>> chosen_addons(const MasterHost& host,
         else if (name == "coredns")
             out.push_back(
                 {name, "deployments", "coredns/coredns", kCoreDnsVersion, kCoreDnsManifests});
+        else if (name == "metrics-server")
+            out.push_back({name, "deployments", "metrics-server/metrics-server",
+                           kMetricsServerVersion, kMetricsServerManifests});
         else
             return base::invalid_argument("unknown add-on " + name +
-                                          "; expected kube-proxy or coredns");
+                                          "; expected kube-proxy, coredns or metrics-server");
     }
     return out;
 }
 
 std::string collection_of(const json::value& object) {
     const std::string version = string_at(object, "/apiVersion"), kind = string_at(object, "/kind");
+    const bool is_namespaced = !kind.starts_with("Cluster") && kind != "APIService";
     return fmt::format("/{}/{}/{}{}s", version == "v1" ? "api" : "apis", version,
-                       kind.starts_with("Cluster") ? "" : "namespaces/kube-system/",
-                       base::to_lower(kind));
+                       is_namespaced ? "namespaces/kube-system/" : "", base::to_lower(kind));
 }
 
 // Of a tag such as v1.2.3. Empty for any other.

@@ -1,6 +1,6 @@
 #pragma once
-// `coxctl addons`: kube-proxy and CoreDNS, under the object names that kubeadm uses. Both functions
-// can be repeated after an interruption. Blocking; main thread.
+// `coxctl addons`: kube-proxy and CoreDNS, under the object names that kubeadm uses, and
+// metrics-server. Both functions can be repeated after an interruption. Blocking; main thread.
 
 #include <string>
 #include <vector>
@@ -11,7 +11,7 @@ namespace tools {
 
 struct AddonOptions {
     std::vector<std::string> names{"kube-proxy", "coredns"};
-    std::string repository;  // install: has kube-proxy and coredns/coredns; default: upstream's
+    std::string repository;  // install: has the images at upstream's paths; default: upstream's
     std::string image;       // of the only add-on in `names`, instead of this release's
     bool dry_run = false;
     base::Millis timeout{300'000};  // upgrade: for a rollout without progress

@@ -7,10 +7,12 @@
 #include "api/codec/yaml.h"
 #include "api/names.h"
 #include "api/util.h"
+#include "base/bytes.h"
 #include "hosts/node/host_store.h"
 #include "hosts/node/node_call.h"
 #include "hosts/objects/addons.h"
 #include "hosts/objects/node_token.h"
+#include "hosts/objects/spec_manifests.h"
 #include "hosts/system/described_json.h"
 #include "hosts/system/retry.h"
 
@@ -21,6 +23,7 @@ namespace json = boost::json;
 namespace {
 
 constexpr const char* kProfilePath = "/api/v1/namespaces/kube-system/configmaps/coxswain-workers";
+constexpr const char* kSecretPath = "/api/v1/namespaces/kube-system/secrets/coxswain-workers";
 constexpr const char* kJoiningWorkers = "system:bootstrappers:coxswain:workers";
 
 // Each of these maps the paths of objects to the objects.
@@ -78,6 +81,29 @@ constexpr const char* kWorkerPermissions = R"(
   subjects: [{kind: ServiceAccount, namespace: kube-system, name: persistent-volume-binder}]
 )";
 
+// kube-router must know the labels and the address of each pod that a policy may select.
+constexpr const char* kPolicyPermissions = R"(
+/apis/rbac.authorization.k8s.io/v1/clusterroles/coxswain:network-policy:
+  kind: ClusterRole
+  rules:
+  - {verbs: [list, watch], apiGroups: [""], resources: [pods]}
+  - {verbs: [list, watch], apiGroups: [networking.k8s.io], resources: [networkpolicies]}
+/apis/rbac.authorization.k8s.io/v1/clusterrolebindings/coxswain:network-policy:
+  kind: ClusterRoleBinding
+  roleRef: {kind: ClusterRole, name: "coxswain:network-policy"}
+  subjects: [{kind: Group, name: "system:nodes"}]
+)";
+
+constexpr const char* kRegistryPermissions = R"(
+/apis/rbac.authorization.k8s.io/v1/namespaces/kube-system/roles/coxswain:registries:
+  kind: Role
+  rules: [{verbs: [get], apiGroups: [""], resources: [secrets], resourceNames: [coxswain-workers]}]
+/apis/rbac.authorization.k8s.io/v1/namespaces/kube-system/rolebindings/coxswain:registries:
+  kind: RoleBinding
+  roleRef: {kind: Role, name: "coxswain:registries"}
+  subjects: [{kind: Group, name: "system:nodes"}]
+)";
+
 constexpr const char* kPolicyWarning = R"(
 /apis/admissionregistration.k8s.io/v1/validatingadmissionpolicies/coxswain-network-policy:
   kind: ValidatingAdmissionPolicy
@@ -90,7 +116,7 @@ constexpr const char* kPolicyWarning = R"(
         operations: [CREATE, UPDATE]
     validations:
     - expression: "false"
-      message: 'NetworkPolicy is not enforced with "pod-network: flannel"'
+      message: 'NetworkPolicy is not enforced until you set "network-policy: true"'
 /apis/admissionregistration.k8s.io/v1/validatingadmissionpolicybindings/coxswain-network-policy:
   kind: ValidatingAdmissionPolicyBinding
   spec: {policyName: coxswain-network-policy, validationActions: [Warn]}
@@ -111,16 +137,24 @@ base::Status apply_at(const ApiEndpoint& api, const std::string& path, json::obj
     return {};
 }
 
+base::Status delete_at(const ApiEndpoint& api, const std::string& path) {
+    const auto gone = api.call("DELETE", path);
+    return gone || gone.error().code == base::Code::kNotFound ? base::Status() : gone.error();
+}
+
 base::Status set_objects(const ApiEndpoint& api, const char* yaml, bool are_wanted) {
     TRY(const json::value objects, api::parse_yaml(yaml));
-    for (const auto& [path, object] : objects.as_object()) {
-        if (are_wanted)
-            TRY_VOID(apply_at(api, path, object.as_object()));
-        else if (const auto gone = api.call("DELETE", path);
-                 !gone && gone.error().code != base::Code::kNotFound)
-            return gone.error();
-    }
+    for (const auto& [path, object] : objects.as_object())
+        TRY_VOID(are_wanted ? apply_at(api, path, object.as_object()) : delete_at(api, path));
     return {};
+}
+
+base::Status publish_registries(const MasterHost& host, const ApiEndpoint& api) {
+    TRY(const Config config, host.config());
+    TRY(const Registries registries, read_registries(config));
+    if (const auto present = fetch_registries(api); present && *present == registries) return {};
+    const json::object data{{"registries", base::base64_encode(json_of(registries))}};
+    return apply_at(api, kSecretPath, {{"kind", "Secret"}, {"data", data}});
 }
 
 base::Status create_local_class(const ApiEndpoint& api) {
@@ -167,6 +201,7 @@ base::Status ClusterProfile::check() const {
         if (!api::read_cidr(text))
             return base::invalid_argument(
                 fmt::format("node-port-addresses: expected CIDRs, not {:?}", text));
+    TRY_VOID(registries.check());
     if (!is_built_in()) return {};
     for (const std::string& text : {pod_cidr, service_cidr})
         if (const auto cidr = api::read_cidr(text); !cidr || !cidr->address.v4)
@@ -190,6 +225,10 @@ base::Result<ClusterProfile> profile_of(const Config& config) {
     out.minor = config.release.minor;
     out.node_port_addresses = config.store.node_port_addresses;
     out.revision = kProfileRevision;
+    out.balances_services = config.workers.balances_services;
+    out.enforces_network_policy = config.workers.enforces_network_policy;
+    out.has_registries =
+        !config.workers.registries.empty() || !config.workers.registry_proxy.empty();
     TRY_VOID(out.check());
     return out;
 }
@@ -207,6 +246,31 @@ base::Result<ClusterProfile> fetch_profile(const ApiEndpoint& api) {
     return parse_profile(string_at(map, "/data/profile"));
 }
 
+base::Result<Registries> fetch_registries(const ApiEndpoint& api) {
+    const std::string source = "the Secret coxswain-workers";
+    TRY(const json::value secret, api.call("GET", kSecretPath));
+    const std::string text =
+        base::base64_decode(string_at(secret, "/data/registries")).value_or("");
+    TRY(auto out, decode_json_text<Registries>(text, source));
+    if (const auto valid = out.check(); !valid) return valid.error().with_context(source);
+    return out;
+}
+
+base::Status check_worker_settings(const Config& config) {
+    TRY_VOID(check_spec_manifests(config));
+    TRY(const Registries registries, read_registries(config));
+    if (config.workers.enforces_network_policy && config.store.pod_network != kFlannel)
+        return base::invalid_argument(
+            "network-policy needs \"pod-network: flannel\". Remove it if a CNI plugin enforces the "
+            "policies");
+    if (config.store.pod_network.empty() &&
+        (config.workers.balances_services || registries != Registries()))
+        return base::invalid_argument(
+            "service-load-balancer, registries and registry-proxy apply to coxctl's workers, so "
+            "they need pod-network");
+    return {};
+}
+
 base::Status publish_profile(const MasterHost& host) {
     const ApiEndpoint api{host.api_url(), host.api_tls(), base::Millis(5000)};
     TRY(const ClusterProfile profile, current_profile(host, api.timeout));
@@ -214,11 +278,18 @@ base::Status publish_profile(const MasterHost& host) {
     if (!map && map.error().code != base::Code::kNotFound) return map.error();
     const ClusterProfile before =
         parse_profile(string_at(map.value_or(nullptr), "/data/profile")).value_or(ClusterProfile());
+    if (profile.has_registries) TRY_VOID(publish_registries(host, api));
     if (before == profile) return {};
     TRY_VOID(set_objects(api, kWorkerPermissions, true));
     if (!map) TRY_VOID(create_local_class(api));
+    TRY_VOID(set_objects(api, kRegistryPermissions, profile.has_registries));
+    if (!profile.has_registries) TRY_VOID(delete_at(api, kSecretPath));
+    TRY_VOID(set_objects(api, kPolicyPermissions, profile.enforces_network_policy));
+    if (before.pod_network != profile.pod_network ||
+        before.enforces_network_policy != profile.enforces_network_policy)
+        TRY_VOID(set_objects(api, kPolicyWarning,
+                             profile.is_built_in() && !profile.enforces_network_policy));
     if (before.pod_network != profile.pod_network) {
-        TRY_VOID(set_objects(api, kPolicyWarning, profile.is_built_in()));
         // The Service reserves the address at which each worker's own CoreDNS listens.
         TRY_VOID(install_addons(host, {.names = {"coredns"},
                                        .only_kind = profile.is_built_in() ? "Service" : "",

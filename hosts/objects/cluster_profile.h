@@ -6,6 +6,7 @@
 #include <boost/describe/class.hpp>
 
 #include "hosts/node/host_api.h"
+#include "hosts/objects/registries.h"
 
 namespace tools {
 
@@ -27,6 +28,10 @@ struct ClusterProfile {
     std::string issuer;                // the name of the CA that signs the nodes' certificates
     std::vector<std::string> node_port_addresses;  // CIDRs; none: only the Node's address
     int revision = 0;
+    bool balances_services = false;
+    bool enforces_network_policy = false;
+    bool has_registries = false;
+    Registries registries;  // empty in the ConfigMap; see fetch_registries()
 
     // Whether the workers provide the pod network and DNS, instead of pods.
     bool is_built_in() const { return pod_network == kFlannel; }
@@ -36,13 +41,19 @@ struct ClusterProfile {
 };
 BOOST_DESCRIBE_STRUCT(ClusterProfile, (),
                       (pod_network, pod_cidr, service_cidr, dns_address, domain, minor, servers, ca,
-                       issuer, node_port_addresses, revision))
+                       issuer, node_port_addresses, revision, balances_services,
+                       enforces_network_policy, has_registries, registries))
 
 // The part that follows from a config.yaml. Without pod-network, the error says how to set it.
 // Pure.
 base::Result<ClusterProfile> profile_of(const Config& config);
 base::Result<ClusterProfile> parse_profile(const std::string& text);
 base::Result<ClusterProfile> fetch_profile(const ApiEndpoint& api);
+// From the Secret coxswain-workers, which exists if the profile has_registries. A node may read it,
+// but a join token may not.
+base::Result<Registries> fetch_registries(const ApiEndpoint& api);
+// The checks of the settings for workers and manifests, which read their files.
+base::Status check_worker_settings(const Config& config);
 
 // Brings the objects up to date. It creates the StorageClass only once, so that it can be deleted.
 base::Status publish_profile(const MasterHost& host);

@@ -4,4 +4,6 @@ sources += files(
   'cluster_profile.cc',
   'derived_objects.cc',
   'node_token.cc',
+  'registries.cc',
+  'spec_manifests.cc',
 )

@@ -84,6 +84,17 @@ struct StoreConfig {
     std::vector<std::string> node_port_addresses;
 };
 
+// What the specification says about coxctl's workers, beside StoreConfig::pod_network, and about
+// the objects to keep applied.
+struct WorkersConfig {
+    bool balances_services = false;
+    bool enforces_network_policy = false;
+    std::string registries;  // a path
+    std::string registry_proxy;
+    std::vector<std::string> registry_no_proxy;
+    std::vector<std::string> manifests;  // paths
+};
+
 struct ApiConfig {
     std::string listen_api = "127.0.0.1:6443";
     std::string advertise_address;  // from listen_api when empty
@@ -233,6 +244,7 @@ struct Config {
     bool embeds_nodes = false;
 
     StoreConfig store;
+    WorkersConfig workers;
     ApiConfig api;
     ControllersConfig controllers;
     ElectionConfig election;

@@ -29,6 +29,8 @@ Texts values_in_effect(const SettingDeclaration& setting) {
     Texts out;
     for (const auto& value : hosts::upstream_flags::split_fields(text, ','))
         if (!value.empty()) out.push_back(boost::trim_copy(std::string(value)));
+    // Nothing depends on a switch that is off.
+    if (setting.value.shape == Binding::Shape::kSwitch) std::erase(out, "false");
     if (setting.traits.only_first_harms) out.resize(1);
     return out;
 }

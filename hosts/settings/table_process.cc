@@ -96,6 +96,39 @@ void declare_hosts(Config& c, SettingTable& table) {
          "CIDRs of the addresses at which coxctl's workers serve NodePorts. Default: only the "
          "Node's address. coxctl init --worker sets 0.0.0.0/0.",
          {.commands = kServer, .scope = Scope::kCluster}},
+        {"service-load-balancer",
+         toggle(c.workers.balances_services),
+         "Give each LoadBalancer Service without a loadBalancerClass the addresses of coxctl's "
+         "workers. Turn it off for MetalLB or a cloud. coxctl init --worker turns it on.",
+         {.commands = kServer,
+          .harm = "withdraws the addresses of LoadBalancer Services. To keep it, start from the "
+                  "output of coxctl config get"}},
+        {"network-policy",
+         toggle(c.workers.enforces_network_policy),
+         "Enforce NetworkPolicy with \"pod-network: flannel\". Nodes may then list all pods. "
+         "coxctl init --worker turns it on.",
+         {.commands = kServer,
+          .harm = "opens the pods that policies isolate. To keep it, start from the output of "
+                  "coxctl config get"}},
+        {"registries",
+         path(c.workers.registries),
+         "File of the specification, as $FILES/NAME, with the mirrors, credentials and CAs of the "
+         "registries from which coxctl's workers pull images.",
+         {.commands = kServer, .scope = Scope::kCluster}},
+        {"registry-proxy",
+         text(c.workers.registry_proxy, "URL"),
+         "URL of the HTTP proxy through which coxctl's workers pull images.",
+         {.commands = kServer, .scope = Scope::kCluster}},
+        {"registry-no-proxy",
+         list(c.workers.registry_no_proxy),
+         "Domains, IP addresses and CIDRs that bypass --registry-proxy, in addition to the CIDRs "
+         "of pods and Services.",
+         {.commands = kServer, .scope = Scope::kCluster}},
+        {"manifests",
+         list(c.workers.manifests),
+         "Files of the specification, each as $FILES/NAME, with Kubernetes objects that the "
+         "control plane applies, and applies again every minute. It deletes no object.",
+         {.commands = kServer, .scope = Scope::kCluster}},
         {"vip",
          checked(text(c.store.vip, "ADDRESS"), check_vip_address),
          "Virtual IP address of the API. If config.yaml sets it, coxctl start runs HAProxy and "

@@ -33,25 +33,16 @@ struct NodeProgram {
 };
 
 constexpr NodeProgram kNodePrograms[] = {
-    {"kubelet", Need::kAlways},
-    {"kube-proxy", Need::kAlways},
-    {"nft", Need::kAlways, "nftables"},
-    {"ip", Need::kAlways, "iproute2"},
-    {"containerd", Need::kOwnRuntime},
-    {"containerd-shim-runc-v2", Need::kOwnRuntime},
-    {"ctr", Need::kOwnRuntime},
-    {"runc", Need::kOwnRuntime},
-    {"coredns", Need::kBuiltInNetwork},
-    {"ptp", Need::kBuiltInNetwork},
-    {"loopback", Need::kBuiltInNetwork},
-    {"host-local", Need::kBuiltInNetwork},
-    {"portmap", Need::kBuiltInNetwork},
-    {"flanneld", Need::kOptional},
-    {"modprobe", Need::kOptional},
-    {"apparmor_parser", Need::kOptional},
-    {"iptables", Need::kOptional},
-    {"ip6tables", Need::kOptional},
-    {"setpriv", Need::kBuiltInNetwork, "util-linux"},
+    {"kubelet", Need::kAlways},           {"kube-proxy", Need::kAlways},
+    {"nft", Need::kAlways, "nftables"},   {"ip", Need::kAlways, "iproute2"},
+    {"containerd", Need::kOwnRuntime},    {"containerd-shim-runc-v2", Need::kOwnRuntime},
+    {"ctr", Need::kOwnRuntime},           {"runc", Need::kOwnRuntime},
+    {"coredns", Need::kBuiltInNetwork},   {"ptp", Need::kBuiltInNetwork},
+    {"loopback", Need::kBuiltInNetwork},  {"host-local", Need::kBuiltInNetwork},
+    {"portmap", Need::kBuiltInNetwork},   {"flanneld", Need::kOptional},
+    {"kube-router", Need::kOptional},     {"modprobe", Need::kOptional},
+    {"apparmor_parser", Need::kOptional}, {"iptables", Need::kOptional},
+    {"ip6tables", Need::kOptional},       {"setpriv", Need::kBuiltInNetwork, "util-linux"},
 };
 
 bool is_present(const std::string& path) {

@@ -72,6 +72,7 @@ void remove_built_in_network(const WorkerView& view) {
     (void)run_tool({ip, "link", "delete", kVxlanInterface});
     for (const std::string table : {"ip coxswain", "ip flannel-ipv4", "ip6 flannel-ipv6"})
         (void)run_tool({view.host.program("nft"), "delete table " + table});
+    (void)remove_policy_rules(view.host);
     // The same rules may be the operator's.
     if (has_forwarding_rules())
         for (const char* side : {"--source", "--destination"})
@@ -102,6 +103,22 @@ base::Status probe_service_rules(const HostFacts& host) {
     if (tables.find(" kube-proxy") != tables.npos) return {};
     return base::unavailable("kube-proxy has no rules for Services. Read " +
                              worker_file("kube-proxy/log") + ".");
+}
+
+base::Status probe_policy_rules(const HostFacts& host) {
+    const auto chain = run_tool(
+        {host.program("nft"), fmt::format("list chain ip {} KUBE-ROUTER-FORWARD", kPolicyTable)});
+    // The chain is empty until the first sync has ended.
+    if (chain && chain->find("jump KUBE-NWPLCY-TAIL") != chain->npos) return {};
+    return base::unavailable(
+        "NetworkPolicy is not enforced, because kube-router has no rules. Read " +
+        worker_file("kube-router/log") + ".");
+}
+
+base::Status remove_policy_rules(const HostFacts& host) {
+    TRY_VOID(run_tool(
+        {host.program("nft"), fmt::format("add table ip {0}; delete table ip {0}", kPolicyTable)}));
+    return {};
 }
 
 base::Status probe_dns(const ClusterProfile& cluster) {

@@ -22,6 +22,10 @@ base::Status tune_vxlan();
 
 // Whether kube-proxy has written its rules. It calls itself healthy before that.
 base::Status probe_service_rules(const HostFacts& host);
+// Whether kube-router has written its rules.
+base::Status probe_policy_rules(const HostFacts& host);
+// They outlast kube-router, so that its restart opens nothing.
+base::Status remove_policy_rules(const HostFacts& host);
 // Whether this host's CoreDNS resolves the Service kubernetes.
 base::Status probe_dns(const ClusterProfile& cluster);
 

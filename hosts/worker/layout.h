@@ -41,6 +41,9 @@ struct WorkerConfig {
     std::vector<std::string> programs;  // directories that take precedence over the package
     std::string path;                   // the PATH of the join, which comes after the package
     std::string runtime_socket;         // of the host's CRI runtime; "": run containerd
+    // With which the kubelet registers the Node.
+    std::vector<std::string> labels;  // KEY=VALUE
+    std::vector<std::string> taints;  // KEY[=VALUE]:EFFECT
 
     std::string runtime() const { return runtime_socket.empty() ? kOwnRuntime : runtime_socket; }
     std::string cni_file() const {

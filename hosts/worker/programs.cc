@@ -8,6 +8,8 @@
 #include "api/codec/quote.h"
 #include "api/ip.h"
 #include "api/worker_names.h"
+#include "hosts/worker/registry_files.h"
+#include "hosts/worker/worker_config.h"
 
 namespace tools {
 
@@ -27,14 +29,14 @@ address = "{socket}"
 
 constexpr const char* kContainerd1Images = R"([plugins."io.containerd.grpc.v1.cri"]
 sandbox_image = "{pause}"
-registry.config_path = "/etc/containerd/certs.d"
+registry.config_path = "/etc/containerd/certs.d{more_hosts}"
 containerd.snapshotter = "{snapshotter}"
 cni.bin_dir = {first_cni}
 )";
 
 constexpr const char* kContainerd2Images = R"([plugins."io.containerd.cri.v1.images"]
 pinned_images.sandbox = "{pause}"
-registry.config_path = "/etc/containerd/certs.d"
+registry.config_path = "/etc/containerd/certs.d{more_hosts}"
 snapshotter = "{snapshotter}"
 use_local_image_pull = true
 [plugins."io.containerd.cri.v1.runtime"]
@@ -135,6 +137,30 @@ std::string fill(const std::string& text, const ClusterProfile& cluster, More...
                        fmt::arg("domain", cluster.domain), std::move(more)...);
 }
 
+std::vector<std::string> containerd_command(const WorkerView& view) {
+    std::vector<std::string> out{view.host.program("containerd"), "--config",
+                                 worker_file("containerd/config")};
+    const Registries& registries = view.cluster.registries;
+    if (registries.proxy.empty()) return out;
+    std::vector<std::string> direct = registries.no_proxy;
+    direct.insert(direct.end(), {view.cluster.pod_cidr, view.cluster.service_cidr});
+    out.insert(out.begin(),
+               {"env", "HTTPS_PROXY=" + registries.proxy, "HTTP_PROXY=" + registries.proxy,
+                "NO_PROXY=" + comma_separated(direct)});
+    return out;
+}
+
+// A line of the kubelet's configuration, or "".
+std::string kubelet_taints(const WorkerConfig& config) {
+    std::vector<std::string> items;
+    for (const std::string& text : config.taints)
+        if (const auto taint = parse_node_taint(text))
+            items.push_back(fmt::format("{{key: {}, value: {}, effect: {}}}",
+                                        api::json_quote(taint->key), api::json_quote(taint->value),
+                                        taint->effect));
+    return items.empty() ? "" : fmt::format("registerWithTaints: [{}]\n", fmt::join(items, ", "));
+}
+
 // Of a line of resolv.conf, or "".
 std::string nameserver_in(const std::string& line) {
     std::string key, value;
@@ -164,35 +190,46 @@ ProgramPlan plan_containerd(const WorkerView& view) {
                                 : usual;
     const std::filesystem::path cni_file =
         view.cluster.is_built_in() ? kOwnCniConfig : kSharedCniConfig;
-    return {"containerd",
-            {host.program("containerd"), "--config", worker_file("containerd/config")},
-            fill(std::string(kContainerdConfig) +
-                     (host.has_containerd_1 ? kContainerd1Images : kContainerd2Images) +
-                     kContainerdRuntime,
-                 view.cluster, fmt::arg("version", host.has_containerd_1 ? 2 : 3),
-                 fmt::arg("socket", kOwnRuntime), fmt::arg("pause", kPauseImage),
-                 fmt::arg("snapshotter", host.has_overlayfs ? "overlayfs" : "native"),
-                 fmt::arg("first_cni", api::json_quote(view.cluster.is_built_in() ? cni : usual)),
-                 fmt::arg("cni", api::json_quote(view.cluster.is_built_in() ? usual : cni)),
-                 fmt::arg("cni_files", api::json_quote(cni_file.parent_path().string())),
-                 fmt::arg("drop_ins", active_drop_ins("containerd")),
-                 fmt::arg("no_apparmor", host.lacks_apparmor_parser),
-                 fmt::arg("restrict_oom", !host.may_lower_oom_score),
-                 fmt::arg("runc", api::json_quote(host.program("runc"))),
-                 fmt::arg("systemd", host.uses_systemd_cgroups)),
-            {}};
+    const Registries& registries = view.cluster.registries;
+    // The host's own file for a registry takes precedence.
+    const std::string more_hosts =
+        view.cluster.has_registries ? ":" + worker_file(kRegistryFiles) : "";
+    return {
+        "containerd",
+        containerd_command(view),
+        fill(std::string(kContainerdConfig) +
+                 (host.has_containerd_1 ? kContainerd1Images : kContainerd2Images) +
+                 kContainerdRuntime,
+             view.cluster, fmt::arg("version", host.has_containerd_1 ? 2 : 3),
+             fmt::arg("socket", kOwnRuntime), fmt::arg("pause", kPauseImage),
+             fmt::arg("snapshotter", host.has_overlayfs ? "overlayfs" : "native"),
+             fmt::arg("first_cni", api::json_quote(view.cluster.is_built_in() ? cni : usual)),
+             fmt::arg("cni", api::json_quote(view.cluster.is_built_in() ? usual : cni)),
+             fmt::arg("cni_files", api::json_quote(cni_file.parent_path().string())),
+             fmt::arg("drop_ins", active_drop_ins("containerd")),
+             fmt::arg("no_apparmor", host.lacks_apparmor_parser),
+             fmt::arg("restrict_oom", !host.may_lower_oom_score),
+             fmt::arg("runc", api::json_quote(host.program("runc"))),
+             fmt::arg("more_hosts", std::string(more_hosts)),
+             fmt::arg("systemd", host.uses_systemd_cgroups)) +
+            registry_credentials(registries, host.has_containerd_1 ? "io.containerd.grpc.v1.cri"
+                                                                   : "io.containerd.cri.v1.images"),
+        {}};
 }
 
 ProgramPlan plan_kubelet(const WorkerView& view) {
+    std::vector<std::string> labels = view.config.labels;
+    labels.push_back(fmt::format("{}=true", api::kWorkerLabel));
     return {
         "kubelet",
         {view.host.program("kubelet"), "--config=" + worker_file("kubelet/config"),
          "--config-dir=" + active_drop_ins("kubelet"),
          "--kubeconfig=" + worker_file("pki/kubeconfig"), "--hostname-override=" + view.config.name,
-         "--node-ip=" + view.address, fmt::format("--node-labels={}=true", api::kWorkerLabel)},
+         "--node-ip=" + view.address, "--node-labels=" + comma_separated(labels)},
         fill(kKubeletConfig, view.cluster,
              fmt::arg("runtime", api::json_quote("unix://" + view.config.runtime())),
-             fmt::arg("driver", view.host.uses_systemd_cgroups ? "systemd" : "cgroupfs")),
+             fmt::arg("driver", view.host.uses_systemd_cgroups ? "systemd" : "cgroupfs")) +
+            kubelet_taints(view.config),
         {worker_file("pki")}};
 }
 
@@ -240,6 +277,18 @@ ProgramPlan plan_flannel(const WorkerView& view) {
             R"({{"Network": "{}", "EnableNFTables": true, "Backend": {{"Type": "vxlan"}}}})",
             view.cluster.pod_cidr),
         {worker_file("pki")}};
+}
+
+// Upstream's program takes these flags too. Policies do not apply to what pods send to their own
+// host at a cluster IP, so DNS always works.
+ProgramPlan plan_kube_router(const WorkerView& view) {
+    return {"kube-router",
+            {view.host.program("kube-router"), "--run-router=false", "--run-service-proxy=false",
+             "--use-nftables-for-netpol", "--kubeconfig=" + worker_file("pki/kubeconfig"),
+             "--hostname-override=" + view.config.name,
+             "--service-cluster-ip-range=" + view.cluster.service_cidr},
+            "",
+            {worker_file("pki")}};
 }
 
 std::string worker_kubeconfig(const std::string& directory) {

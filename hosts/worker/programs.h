@@ -27,14 +27,19 @@ struct ProgramPlan {
 std::string active_drop_ins(const std::string& program);
 
 // In the order in which they stop.
-inline constexpr const char* kProgramNames[] = {"kubelet", "kube-proxy", "flanneld", "coredns",
-                                                "containerd"};
+inline constexpr const char* kProgramNames[] = {"kubelet",  "kube-proxy", "kube-router",
+                                                "flanneld", "coredns",    "containerd"};
 
 ProgramPlan plan_containerd(const WorkerView& view);
 ProgramPlan plan_kubelet(const WorkerView& view);
 ProgramPlan plan_kube_proxy(const WorkerView& view);
 ProgramPlan plan_coredns(const WorkerView& view);
 ProgramPlan plan_flannel(const WorkerView& view);
+// Only its NetworkPolicy controller, which keeps its rules in the nftables table kPolicyTable.
+ProgramPlan plan_kube_router(const WorkerView& view);
+inline constexpr const char* kPolicyTable = "kube-router-filter-ipv4";
+// In kWorkerState: the directory for registry_files().
+inline constexpr const char* kRegistryFiles = "containerd/certs.d";
 
 // For the balancer, with ca.crt and node.pem in `directory`.
 std::string worker_kubeconfig(const std::string& directory);

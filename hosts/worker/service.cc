@@ -15,8 +15,10 @@
 #include "hosts/system/remove_tree.h"
 #include "hosts/worker/balancer.h"
 #include "hosts/worker/host_network.h"
+#include "hosts/worker/host_ports.h"
 #include "hosts/worker/node_credentials.h"
 #include "hosts/worker/pod_probe.h"
+#include "hosts/worker/registry_files.h"
 #include "hosts/worker/runtime.h"
 #include "hosts/worker/supervisor.h"
 #include "hosts/worker/volumes.h"
@@ -48,6 +50,20 @@ base::Status try_profile(const ClusterProfile& next, std::vector<std::string> se
         "effect");
 }
 
+// containerd reads them at each pull.
+base::Status write_registry_files(const Registries& registries) {
+    const std::filesystem::path directory = worker_file(kRegistryFiles);
+    const auto files = registry_files(registries);
+    for (const auto& [name, text] : files)
+        TRY_VOID(update_file(directory / name, text));
+    for (const auto& host : entries_of(directory)) {
+        for (const auto& file : entries_of(host))
+            if (!files.contains(file.lexically_relative(directory))) TRY_VOID(remove_tree(file));
+        ::rmdir(host.c_str());
+    }
+    return {};
+}
+
 class WorkerService {
   public:
     WorkerService(LoopbackBalancer& balancer, ClusterProfile cluster)
@@ -68,6 +84,8 @@ class WorkerService {
             step("disk", 15s, [] { return check_volume_space(api::kLocalVolumes); });
             if (!node_.is_null() && run(plan_kube_proxy(view_)))
                 step("services", 10s, [this] { return keep_service_rules(); });
+            if (!node_.is_null()) step("ports", 5s, [this] { return report_ports(); });
+            run_network_policy();
             if (has_network && view_.cluster.is_built_in()) run_pod_network();
         }
         report();
@@ -159,10 +177,12 @@ class WorkerService {
     }
 
     base::Status follow_cluster() {
-        const auto cluster = fetch_profile(node_api());
+        auto cluster = fetch_profile(node_api());
         if (!cluster)
             return cluster.error().with_context(fmt::format(
                 "cannot use the API servers {}", fmt::join(view_.cluster.servers, ", ")));
+        TRY(cluster->registries,
+            cluster->has_registries ? fetch_registries(node_api()) : Registries());
         if (*cluster == view_.cluster) return {};
         if (cluster->ca != view_.cluster.ca || cluster->servers != view_.cluster.servers)
             TRY_VOID(try_profile(*cluster, own_servers()));
@@ -180,6 +200,8 @@ class WorkerService {
 
     void run_kubelet() {
         if (view_.config.runtime_socket.empty()) {
+            step("registries", 30s,
+                 [this] { return write_registry_files(view_.cluster.registries); });
             run(plan_containerd(view_));
             step("socket", 30s, link_default_runtime);
         }
@@ -199,6 +221,53 @@ class WorkerService {
             TRY_VOID(supervisor_.stop("kube-proxy"));
         }
         return found;
+    }
+
+    base::Status report_ports() {
+        const json::value wanted = view_.cluster.balances_services
+                                       ? json::value(listening_ports(view_.address))
+                                       : json::value();
+        if (value_at(node_, std::string("/metadata/annotations/") + api::kHostPorts) == wanted)
+            return {};
+        return annotate({{api::kHostPorts, wanted}});
+    }
+
+    // kube-router runs only while a policy exists. Without the API, its last rules stay.
+    void run_network_policy() {
+        step("policies", 5s, [this] { return find_policies(); });
+        if (!needs_policy_rules_ || node_.is_null() || !run(plan_kube_router(view_))) return;
+        step("policy-rules", 5s, [this] { return probe_policy_rules(view_.host); });
+        // After a reload of the host's firewall, only a new process creates the table again.
+        if (steps_["policy-rules"].problem.empty()) has_policy_rules_ = true;
+        repair("policy-rules", has_policy_rules_ ? 0s : 60s, [this] {
+            has_policy_rules_ = false;
+            return supervisor_.stop("kube-router");
+        });
+    }
+
+    base::Status find_policies() {
+        const auto now = std::chrono::steady_clock::now();
+        if (view_.cluster.enforces_network_policy) {
+            const auto list =
+                node_api().call("GET", "/apis/networking.k8s.io/v1/networkpolicies?limit=1");
+            // Without the API, another step says so.
+            if (!list) return steps_["cluster"].problem.empty() ? list.error() : base::Status();
+            if (!array_at(*list, "/items").empty()) {
+                needs_policy_rules_ = true;
+                policy_seen_ = now;
+            }
+            // A policy that is deleted and created again takes effect at once.
+            if (needs_policy_rules_ && now < policy_seen_ + 20s) return {};
+        }
+        needs_policy_rules_ = has_policy_rules_ = false;
+        for (const char* name : {"kube-router", "policy-rules"})
+            steps_.erase(name);
+        // Only kube-router's plan creates this, so the rules of an operator's kube-router stay.
+        const std::string mark = worker_file("kube-router/stamp");
+        if (::access(mark.c_str(), F_OK) != 0) return {};
+        TRY_VOID(supervisor_.stop("kube-router"));
+        TRY_VOID(remove_policy_rules(view_.host));
+        return remove_tree(mark);
     }
 
     void run_pod_network() {
@@ -341,6 +410,9 @@ class WorkerService {
     bool lacks_node_ = false;
     bool has_had_peer_ = false;
     bool has_service_rules_ = false;
+    bool needs_policy_rules_ = false;
+    bool has_policy_rules_ = false;  // since kube-router's last start
+    base::SteadyTime policy_seen_;
 };
 
 // Returns whether the executable has been replaced.

@@ -57,6 +57,17 @@ base::Status complete_config(WorkerConfig* config) {
         return base::invalid_argument(
             fmt::format("{:?} is not a DNS name of at most {} characters; pass another --name",
                         config->name, kMaxName));
+    for (const std::string& label : config->labels)
+        if (const auto valid = check_node_label(label); !valid)
+            return valid.error().with_context("--node-label");
+    std::set<std::string> taints;
+    for (const std::string& text : config->taints) {
+        const auto taint = parse_node_taint(text);
+        if (!taint) return taint.error().with_context("--node-taint");
+        if (!taints.insert(taint->key + ":" + taint->effect).second)
+            return base::invalid_argument(
+                fmt::format("--node-taint: {}:{} is given twice", taint->key, taint->effect));
+    }
     config->host_directory = normal_directory(config->host_directory);
     for (std::string& directory : config->programs)
         directory = normal_directory(directory);
@@ -207,7 +218,11 @@ base::Status join_worker(WorkerConfig config, const JoinOptions& options) {
                  ? "it has expired, or the cluster does not know it"
                  : cluster.error().message) +
             "; run coxctl token create --worker on a control-plane node to get a new one");
-    if (has_worker(config.host_directory)) return replace_credentials(api, options.dry_run);
+    if (has_worker(config.host_directory)) {
+        if (!config.labels.empty() || !config.taints.empty())
+            say("warning: the Node exists, so --node-label and --node-taint have no effect");
+        return replace_credentials(api, options.dry_run);
+    }
     config.address = options.host.address;
     TRY_VOID(check_worker_address(
         config.address.empty() ? address_towards(api.url).value_or("") : config.address, *cluster));

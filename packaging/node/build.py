@@ -11,15 +11,22 @@ import re
 import shutil
 import subprocess
 import tarfile
+import zipfile
 
 HERE = pathlib.Path(__file__).resolve().parent
 WORK = HERE.parents[1] / ".cache/node"
 ROOT = WORK / "package"
 TREE = ROOT / "usr/lib/coxswain-node"
-REVISION = 2  # raise it when anything but the Kubernetes version changes
+REVISION = 3  # raise it when anything but the Kubernetes version changes
 RUNC = "github.com/opencontainers/runc@v1.6.1"  # it needs cgo, so it shares nothing with go.mod's programs
 PAUSE = "registry.k8s.io/pause:3.10.2"
 FLANNEL = "github.com/flannel-io/flannel"
+# go.sum has no checksum of a module that a directory replaces.
+ROUTER, ROUTER_SUM = (
+    "github.com/cloudnativelabs/kube-router/v2@v2.12.1",
+    "h1:QonJME8wlEo2OXaX690AK2u2ROD8nXn9bphyr/QrZUg=",
+)
+ROUTER_SOURCE = WORK / "kube-router-source"
 
 CONTROL = """Package: coxswain-node
 Version: {version}
@@ -32,8 +39,8 @@ Section: admin
 Priority: optional
 Description: Kubernetes node programs for Coxswain's workers
  The kubelet, kube-proxy, kubectl, containerd, runc, CNI plugins, flannel,
- CoreDNS and the pause image. Nothing starts until you run coxctl init --worker
- or coxctl join.
+ CoreDNS, kube-router's NetworkPolicy controller and the pause image. Nothing
+ starts until you run coxctl init --worker or coxctl join.
 """
 # Another package may own /usr/bin/kubectl.
 LINK = "/usr/lib/coxswain-node/bin/kubectl"
@@ -72,7 +79,27 @@ def flanneld_main(source: str) -> str:
     return source
 
 
+def copy_kube_router() -> None:
+    """Its go.mod asks for Go 1.27, and for its router's libraries. The NetworkPolicy controller needs neither."""
+    # An older Go downloads and hashes the module, and then exits with 1.
+    download = subprocess.run(["go", "mod", "download", "-json", ROUTER], cwd="/", capture_output=True, text=True)
+    found = json.loads(download.stdout or "{}")
+    if found.get("Sum") != ROUTER_SUM:
+        raise SystemExit(f"cannot download {ROUTER} with the checksum {ROUTER_SUM}: {download.stdout}{download.stderr}")
+    shutil.rmtree(ROUTER_SOURCE, ignore_errors=True)
+    # These two would add a YAML parser and a library of mocks.
+    unused = "pkg/utils/base64.go", "pkg/utils/linux_routingtest.go"
+    with zipfile.ZipFile(found["Zip"]) as archive:
+        for entry in archive.namelist():
+            name = entry.removeprefix(ROUTER + "/")
+            if re.fullmatch(r"LICENSE|(pkg|internal)/.*(?<!_test)\.go", name) and name not in unused:
+                (ROUTER_SOURCE / name).parent.mkdir(parents=True, exist_ok=True)
+                (ROUTER_SOURCE / name).write_bytes(archive.read(entry))
+    (ROUTER_SOURCE / "go.mod").write_text(f"module {ROUTER.partition('@')[0]}\n\ngo 1.26.0\n")
+
+
 def build_programs() -> None:
+    copy_kube_router()
     flannel, flannel_version = module(FLANNEL)
     (WORK / "flanneld").mkdir(exist_ok=True)
     (WORK / "flanneld/main.go").write_text(flanneld_main((flannel / "main.go").read_text()))
@@ -86,7 +113,7 @@ def build_programs() -> None:
     # Without inlining, the programs are smaller, and most of an idle worker's memory is their code.
     compiler = "-gcflags=all=-l -dwarf=false", "-gcflags=std=-dwarf=false"
     install = "go", "install", "-trimpath", "-buildvcs=false", *compiler, linker
-    run(*install, "-tags=selinux,notest,grpcnotrace", "tool", "./coredns", "./flanneld")
+    run(*install, "-tags=selinux,notest,grpcnotrace", "tool", "./coredns", "./flanneld", "./kube-router")
     run(*install, "-tags=seccomp", RUNC, CGO_ENABLED="1")
 
 
@@ -119,6 +146,7 @@ def licenses() -> str:
     cache = pathlib.Path(run("go", "env", "GOMODCACHE"))
     directories = {run("go", "env", "GOVERSION"): pathlib.Path(run("go", "env", "GOROOT"))}
     directories["glibc, in the pause image"] = pathlib.Path("/usr/share/doc/libc6")
+    directories[ROUTER] = ROUTER_SOURCE
     for name in sorted({"@".join(pair) for pair in found}):
         directories[name] = cache / re.sub("([A-Z])", r"!\1", name).lower()
     out = ""

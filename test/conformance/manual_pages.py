@@ -2,28 +2,23 @@
 """Runs the console blocks of the manual's task pages, in the order in which a reader might. docs_test.py and the
 pages' own tests have the rest. Each story starts with empty hosts. Name one to run only that."""
 
-import base64
-import hashlib
-import http.server
 import json
 import os
 import pathlib
 import shutil
 import socket
-import socketserver
-import ssl
 import subprocess
 import sys
 import threading
 
-from conformance.nodes.images import Archive, busybox, layer
-from conformance.nodes.node_host import WAIT, NodeHost
+from conformance.nodes.images import layer, with_libraries
+from conformance.nodes.node_host import NodeHost
+from conformance.nodes.registry import REGISTRY, Registry, busybox_image, start_registry
 from harness import COXCTL, COXSWAIN, SOURCE, equal, eventually, main, run
 from harness.manual import Shell, log_in, new_host, no_command_was_left_out, page, shells
 from harness.namespaces import DISKS, OWN, NamespaceHost, isolate
 
 EXPORT_KUBECONFIG = "export KUBECONFIG=/etc/coxswain/admin.kubeconfig"
-REGISTRY = "registry.example.com"
 EXPORTER = "system:serviceaccount:monitoring:exporter"
 WIDGETS = """
 apiVersion: apiextensions.k8s.io/v1
@@ -220,12 +215,6 @@ def new_worker(name: str, number: int) -> NodeHost:
     return host
 
 
-def busybox_image(name: str) -> Archive:
-    archive = Archive()
-    archive.add(name, [layer(busybox())], Cmd=WAIT)
-    return archive
-
-
 def an_application_is_reached_from_outside() -> None:
     new_worker("cp1", 11).add_images("tutorial", busybox_image("busybox:stable"))
     new_host("laptop", 100)
@@ -234,67 +223,32 @@ def an_application_is_reached_from_outside() -> None:
     page("tutorial.md").run()
 
 
-class Registry(http.server.BaseHTTPRequestHandler):
-    """It has BusyBox under every name. Those below shop/ need ann's password."""
-
-    PASSWORD = "swordfish"
-    MANIFEST_TYPE = "application/vnd.oci.image.manifest.v1+json"
-    archive = Archive()
-
-    def content(self) -> bytes:
-        if "/blobs/" in self.path:
-            return bytes(self.archive.files[self.path.partition("sha256:")[2][:64]])
-
-        def describe(kind: str, digest: str) -> dict[str, object]:
-            size = len(self.archive.files[digest])
-            return {"mediaType": f"application/vnd.oci.image.{kind}", "digest": f"sha256:{digest}", "size": size}
-
-        (image,) = self.archive.images
-        parts = {
-            "config": describe("config.v1+json", image["Config"]),
-            "layers": [describe("layer.v1.tar", image["Layers"][0])],
-        }
-        return json.dumps({"schemaVersion": 2, "mediaType": self.MANIFEST_TYPE, **parts}).encode()
-
-    def do_GET(self) -> None:
-        login = "Basic " + base64.b64encode(f"ann:{self.PASSWORD}".encode()).decode()
-        is_allowed = not self.path.startswith("/v2/shop/") or self.headers["Authorization"] == login
-        body = self.content() if is_allowed else b""
-        self.send_response_only(200 if is_allowed else 401)
-        self.send_header("WWW-Authenticate", 'Basic realm="shop"')
-        self.send_header("Content-Type", self.MANIFEST_TYPE)
-        self.send_header("Content-Length", str(len(body)))
-        self.send_header("Docker-Content-Digest", "sha256:" + hashlib.sha256(body).hexdigest())
-        self.end_headers()
-        self.wfile.write(body if self.command == "GET" else b"")
-
-    do_HEAD = do_GET
-
-
-def start_registry(worker: NodeHost) -> None:
-    certificate, key = shells[worker.name].home / "registry-ca.crt", DISKS / "registry.key"
-    request = "req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=registry"
-    request += f" -addext subjectAltName=DNS:{REGISTRY}"
-    run("openssl", *request.split(), "-keyout", key, "-out", certificate)
-    tls = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
-    tls.load_cert_chain(certificate, key)
-    Registry.archive = busybox_image("app:1")
-    server = socketserver.ThreadingTCPServer((OWN, 5000), Registry)
-    server.socket = tls.wrap_socket(server.socket, server_side=True, do_handshake_on_connect=False)
-    threading.Thread(target=server.serve_forever, daemon=True).start()
-    worker.sh(f"echo {OWN} {REGISTRY} >>/etc/hosts")
+def traefik_routes_a_host_name() -> None:
+    host, traefik, images = (
+        new_worker("cp1", 11),
+        SOURCE / ".cache/traefik/bin/traefik",
+        busybox_image("busybox:stable"),
+    )
+    images.add("traefik:v3.7.1", [layer(with_libraries(str(traefik), "true"))], Entrypoint=[str(traefik)])
+    host.add_images("tutorial", images)
+    new_host("laptop", 100)
+    page("tutorial.md").run("Create the cluster", "Run a workload", "Check the result")
+    page("ingress.md").run()
+    page("tutorial.md").run()
 
 
 def a_worker_pulls_private_images() -> None:
     new_host("cp1", 11).coxctl("init")
     shells["cp1"].run(EXPORT_KUBECONFIG)
     worker = new_worker("w1", 21)
-    start_registry(worker)
+    start_registry(shells["cp1"].home / "registry-ca.crt")
+    worker.sh(f"echo {OWN} {REGISTRY} >>/etc/hosts")
     shells["cp1"].write("password.txt", Registry.PASSWORD)
     busybox_image("example.com/offline:1").write(shells["w1"].home / "offline.tar")
     page("nodes.md").run("Requirements", "Add a worker", "Label and taint a worker", "Configure a worker")
     eventually("pods can be created", lambda: shells["cp1"].run("kubectl get serviceaccount default")[0] == 0)
     page("registries.md").run()
+    page("manifests.md").run()
     page("nodes.md").run("Look inside a worker", "Give a pod a volume")
     shells["cp1"].run("kubectl delete pods --all")
     page("nodes.md").run()
@@ -318,6 +272,7 @@ STORIES = {
     "upgrade": [a_release_is_rolled_out],
     "local": [clusters_are_used_in_tests],
     "tutorial": [an_application_is_reached_from_outside],
+    "ingress": [traefik_routes_a_host_name],
     "worker": [a_worker_pulls_private_images],
 }
 

@@ -91,6 +91,7 @@ controllers::ManagerOptions options_with_everything() {
     out.token_key = base::JwsKey::read_all(net::make_signing_key()->private_pem)->front();
     out.sign_certificate = [pem = out.root_ca](const auto&) { return pem; };
     out.node_ranges.push_back(*controllers::AddressBlocks::make("10.1.0.0/22", 24));
+    out.load_balancers = {.publishes = true};
     return out;
 }
 

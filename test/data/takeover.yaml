@@ -102,6 +102,14 @@ endpoint_mirroring:
   - until: size(endpointslices.filter(s, has(s.metadata.ownerReferences))) == 2
   - {patch: services/a, spec: *service}
   - until: endpointslices.all(s, !has(s.metadata.ownerReferences))
+load_balancers:
+  - {create: nodes/n1, metadata: {annotations: {coxswain-host-ports: TCP/22}}, status: {addresses: [{type: InternalIP, address: 192.0.2.1}]}}
+  - {create: services/a, spec: {<<: *service, type: LoadBalancer}}
+  - {create: services/b, spec: {<<: *service, type: LoadBalancer}}
+  - {create: services/c, spec: {type: LoadBalancer, ports: [{port: 22}]}}
+  - until: services.all(s, has(s.status.conditions)) && services.map(s, s.status.conditions[0].reason) == ['Published', 'PortConflict', 'PortConflict']
+  - delete: services/a
+  - until: services.map(s, has(s.status.loadBalancer.ingress)) == [true, false]
 service_ranges:
   - {create: servicecidrs/a, spec: {cidrs: [10.200.0.0/24]}}
   - until: servicecidrs.all(r, has(r.metadata.finalizers) && r.status.conditions[0].status == 'True')

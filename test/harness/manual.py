@@ -25,7 +25,7 @@ from harness.namespaces import NamespaceHost
 PROMPT = re.compile(r"(?:([a-z]+\d*)[#$]|\$) (.*)")
 # These change nothing, so they are repeated until the cluster has caught up.
 READS = re.compile(
-    r"coxctl (doctor|top|status|standby status|explain)|kubectl (--kubeconfig \S+ )?(get|auth|logs|exec)"
+    r"coxctl (doctor|top|status|standby status|explain)|kubectl (--kubeconfig \S+ )?(get|auth|logs|exec|top)"
     r"|curl |grep |tail "
 )
 ABBREVIATIONS = {r"--token \S+": "--token TOKEN", r"sha256:[0-9a-f]{64}": "sha256:HASH"}

@@ -64,9 +64,12 @@ def init_ends_with_a_ready_node() -> None:
     printed.append(first.sh(f"PATH={BUILD}/tools:$PATH\n{INIT}", timeout=300))
     contains(first.run("nft", "list", "ruleset"), "10.96.0.1 ")
     equal(first.kubectl("get", "nodes", "--no-headers").split()[:3], ["a", "Ready", "control-plane"])
-    contains(
-        first.create_object("networking.k8s.io/v1", "NetworkPolicy", "p", spec={}), "NetworkPolicy is not enforced"
-    )
+
+
+def a_policy_that_no_program_enforces_is_reported() -> None:
+    equal("enforced" in first.create_object("networking.k8s.io/v1", "NetworkPolicy", "p", spec={}), False)
+    first.await_doctor("On a: kube-router is missing")
+    first.kubectl("delete", "networkpolicy", "p")
 
 
 def snapshot_list_shows_local_files() -> None:
@@ -96,6 +99,17 @@ def pods_have_dns_services_egress_host_ports_and_volumes() -> None:
     eventually("the Node names no PV", lambda: "volumes.coxswain" not in first.field(".metadata.annotations", "node/a"))
 
 
+def a_load_balancer_gets_a_free_port_of_the_node() -> None:
+    for port in 81, 80, 10256:
+        first.kubectl(
+            "expose", "pod/web", f"--name=p{port}", "--type=LoadBalancer", f"--port={port}", "--target-port=8080"
+        )
+    eventually("it is served", lambda: run("curl", "-s", "--noproxy", "*", f"{first.address}:81") == "web\n", 60)
+    for port in 80, 10256:  # the pod's hostPort, and kube-proxy's health check
+        first.kubectl("wait", f"service/p{port}", "--for=jsonpath={.status.conditions[0].reason}=PortConflict")
+    first.kubectl("delete", "service", "p81", "p80", "p10256")
+
+
 def a_host_port_does_not_open_the_hosts_loopback() -> None:
     get, in_pod = "curl -sm2 --noproxy '*' 127.0.0.1", "nsenter --net --target $(pgrep -or S httpd)"
     equal(first.sh(f"{get}; {get}:10248/healthz"), "web\nok")
@@ -118,7 +132,8 @@ def a_workers_token_has_only_a_nodes_permissions() -> None:
     line = join_line(printed[0], "--worker-only")
     with_token = f"--server=https://{line[1]}", "--token", line[3], "--certificate-authority", DISKS / "ca"
     contains(kubectl(*with_token, "get", "secrets", check=False)[1], "forbidden")
-    contains(first.kubectl("--as=system:node:a", "--as-group=system:nodes", "get", "pods", check=False)[1], "forbidden")
+    as_node = "--as=system:node:a", "--as-group=system:nodes"
+    contains(first.kubectl(*as_node, "get", "secrets", check=False)[1], "forbidden")
     contains(refused(second, *line[:-1]), "token")
     contains(refused(second, *line[:3], "abcdef." + "0" * 16, *line[4:]), "it has expired")
     contains(refused(second, *line, "--name=A"), "kubectl delete node a")
@@ -178,9 +193,21 @@ def leave_keeps_volumes_and_mounted_data() -> None:
 
 def a_member_that_is_no_worker_reaches_webhooks() -> None:
     output = second.coxctl("init", "--set=pod-network: flannel", "--set=shutdown-delay-duration: 0s")
-    first.coxctl(*join_line(output, "--worker-only"))
+    line = join_line(output, "--worker-only")
+    contains(refused(first, *line, "--node-label=node-role.kubernetes.io/a="), "--node-label: a node may not")
+    contains(refused(first, *line, "--node-taint=a=b"), "--node-taint: expected KEY[=VALUE]:EFFECT")
+    first.coxctl(*line, "--node-label=disk=ssd", "--node-taint=slow=true:PreferNoSchedule")
+    equal(second.field(".metadata.labels.disk", "node/a"), "ssd")
+    equal(second.field('.spec.taints[?(@.key=="slow")].value', "node/a"), "true")
+    # As in a cluster of an earlier release, neither network-policy nor service-load-balancer is set.
+    contains(second.create_object("networking.k8s.io/v1", "NetworkPolicy", "p", spec={}), "is not enforced")
+    contains(
+        second.kubectl("--as=system:node:a", "--as-group=system:nodes", "get", "pods", check=False)[1], "forbidden"
+    )
+    second.kubectl("create", "service", "loadbalancer", "pending", "--tcp=81")
     second.add_webhook("a")
     second.call_webhook()
+    equal(second.field(".status", "service/pending"), '{"loadBalancer":{}}')
     second.await_doctor()
     first.await_doctor("This worker is healthy")
     second.coxctl("stop")
@@ -193,8 +220,10 @@ main(
         an_unfit_host_is_not_changed,
         a_flanneld_that_needs_iptables_is_reported,
         init_ends_with_a_ready_node,
+        a_policy_that_no_program_enforces_is_reported,
         snapshot_list_shows_local_files,
         pods_have_dns_services_egress_host_ports_and_volumes,
+        a_load_balancer_gets_a_free_port_of_the_node,
         a_host_port_does_not_open_the_hosts_loopback,
         pods_can_verify_the_kubelet,
         the_kubelets_metrics_name_containers,

@@ -97,9 +97,11 @@ base::Status read_worker_flags() {
     flags.worker.name = flags.host.name;
     flags.worker.host_directory = flags.host.directory;
     if (flags.is_worker || flags.is_only_worker ||
-        (flags.worker.programs.empty() && flags.worker.runtime_socket.empty()))
+        (flags.worker.programs.empty() && flags.worker.runtime_socket.empty() &&
+         flags.worker.labels.empty() && flags.worker.taints.empty()))
         return {};
-    return base::invalid_argument("--programs and --runtime-socket need --worker");
+    return base::invalid_argument(
+        "--node-label, --node-taint, --programs and --runtime-socket need --worker");
 }
 
 // `api` is as for plan_worker().
@@ -244,6 +246,11 @@ base::Status complete_settings() {
     if (!flags.vip.empty()) add_default("proxy-protocol-port", "6446");
     if (flags.is_worker) add_default(kPodNetworkKey, kFlannel);
     if (flags.is_worker) add_default("node-port-addresses", "0.0.0.0/0");
+    // An adopted cluster has Services and policies that must keep their effect.
+    if (!flags.is_worker || !flags.snapshot.empty()) return {};
+    add_default("service-load-balancer", "true");
+    if (config_of_lines(flags.settings).value_or(Config()).store.pod_network == kFlannel)
+        add_default("network-policy", "true");
     return {};
 }
 
@@ -427,6 +434,13 @@ void add_worker_options(CLI::App* sub) {
         ->check(CLI::ExistingDirectory);
     sub->add_option("--runtime-socket", flags.worker.runtime_socket,
                     "Socket of the host's own CRI runtime. Default: run a separate containerd.");
+    sub->add_option("--node-label", flags.worker.labels,
+                    "Label with which the Node registers, as KEY=VALUE. Repeat the flag for several.")
+        ->allow_extra_args(false);
+    sub->add_option("--node-taint", flags.worker.taints,
+                    "Taint with which the Node registers, as KEY[=VALUE]:EFFECT. Repeat the flag "
+                    "for several.")
+        ->allow_extra_args(false);
 }
 
 }  // namespace

@@ -66,15 +66,16 @@ void add_addon_commands(CLI::App& app, OperationFlags& given) {
     const auto add = [&](const char* name, const char* help, auto* run) {
         auto* sub = node_command(*addons, name, help,
                                  [&options, run](const auto& host) { return run(host, options); });
-        sub->add_option("names", options.names, "Add-ons: kube-proxy or coredns. Default: both.");
+        sub->add_option("names", options.names,
+                        "Add-ons: kube-proxy, coredns or metrics-server. Default: the first two.");
         sub->add_option("--image", options.image, "Image of the one named add-on, with its tag.");
         add_dry_run_flag(sub, &options.dry_run);
         return sub;
     };
     add("install", "Create the add-ons' objects that are missing.", install_addons)
         ->add_option("--image-repository", options.repository,
-                     "Registry or mirror that has the images kube-proxy and coredns/coredns. "
-                     "Default: registry.k8s.io.");
+                     "Registry or mirror that has the images kube-proxy, coredns/coredns and "
+                     "metrics-server/metrics-server. Default: registry.k8s.io.");
     add_timeout_option(
         add("upgrade", "Update the installed add-ons' images to this release's versions.",
             upgrade_addons),

@@ -221,6 +221,7 @@ base::Status validate(const Config& c, Commands commands) {
                 "--pod-network works only on a node that coxctl has set up");
         TRY_VOID(profile_of(c));
     }
+    TRY_VOID(check_worker_settings(c));
     TRY_VOID(c.lifetimes.check());
     if (runs(subcommand::kApiServer) && c.store_endpoints.empty())
         return base::invalid_argument("--store is required");

@@ -4,6 +4,7 @@
 #include <map>
 #include <vector>
 
+#include "apiserver/admission/node_ports.h"
 #include "apiserver/config/config_file.h"
 #include "base/blocking.h"
 #include "base/candidate.h"
@@ -48,6 +49,21 @@ std::string election_identity(const Config& config, const ControlRole::Member& m
         return base::candidate_identity(config.name, member.supervisor->uuid());
     const bool is_unnamed = member.store == nullptr && config.name == Config().name;
     return base::candidate_identity(is_unnamed ? boost::asio::ip::host_name() : config.name, uuid);
+}
+
+base::Result<controllers::LoadBalancerOptions> load_balancer_options(const Config& config) {
+    // The kubelet, and flannel's VXLAN.
+    controllers::LoadBalancerOptions out{config.workers.balances_services, {10250}, {8472}};
+    std::vector<std::string> listeners = config.store.listen_client;
+    listeners.insert(listeners.end(), {config.api.listen_api, config.store.listen_peer});
+    for (const std::string& address : listeners)
+        if (const auto endpoint = net::Endpoint::parse(address))
+            out.cluster_tcp_ports.insert(endpoint->port);
+    out.cluster_tcp_ports.insert(config.api.proxy_protocol_port);
+    TRY(const auto range, apiserver::PortRange::parse(config.api.admission.node_port_range));
+    out.first_node_port = range.first;
+    out.last_node_port = range.last;
+    return out;
 }
 
 struct RunningControlRole final : ControlRole {
@@ -216,6 +232,9 @@ struct RunningControlRole final : ControlRole {
         TRY_VOID(read_keys(&options));
         options.sign_certificate = certificate_signer(config);
         options.autoscaler = config.controllers.autoscaler;
+        if (!config.store.pod_network.empty()) {
+            TRY(options.load_balancers, load_balancer_options(config));
+        }
         if (config.controllers.allocate_node_cidrs) {
             TRY(options.node_ranges,
                 controllers::node_blocks(

@@ -112,6 +112,7 @@ need_sanitizers() { need "libclang-rt-$LLVM-dev" "llvm-$LLVM"; }
 need_kubernetes() { from_conda kubernetes kubelet kubernetes-server=1.34.3; }
 need_kubernetes_client() { from_conda kubernetes-client kubectl-convert kubernetes-client=1.34.3; }
 need_coredns() { from_conda coredns coredns coredns=1.8.4; }
+need_traefik() { from_conda traefik traefik traefik=3.7.1; }
 need_mdbook() { from_conda mdbook mdbook mdbook=0.5; }
 need_seaweedfs() { from_conda seaweedfs weed seaweedfs; }
 

@@ -11,7 +11,7 @@ from conformance.operators.programs import installed, module
 from harness import COXCTL, contains, equal, eventually, main
 from harness.namespaces import DISKS, NETWORK, isolate
 
-METRICS_SERVER, METRICS_VERSION = "sigs.k8s.io/metrics-server", "v0.8.0"
+METRICS_SERVER, METRICS_VERSION = "sigs.k8s.io/metrics-server", "v0.9.0"
 
 
 def pid_of(program: str) -> str:

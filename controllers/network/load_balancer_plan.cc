@@ -1,0 +1,163 @@
+#include "controllers/network/load_balancer_plan.h"
+
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+
+#include <algorithm>
+#include <map>
+
+#include "api/ip.h"
+
+namespace controllers {
+namespace {
+
+using api::core::Service;
+// The key of the Service that has each port.
+using PortHolders = std::map<std::string, std::string>;
+
+// Our entries always list their ports.
+bool has_own_addresses(const Service& service) {
+    return std::ranges::any_of(service.status().conditions(),
+                               [](const auto& one) {
+                                   return one.type() == kNodeAddressesCondition &&
+                                          one.status() == "True";
+                               }) &&
+           std::ranges::all_of(service.status().loadbalancer().ingress(),
+                               [](const auto& one) { return one.ports_size() > 0; });
+}
+
+bool wants_node_addresses(const Service& service) {
+    return service.spec().type() == "LoadBalancer" && !service.spec().has_loadbalancerclass() &&
+           (service.status().loadbalancer().ingress().empty() || has_own_addresses(service));
+}
+
+bool has_published_its_ports(const Service& service) {
+    std::set<std::string> published;
+    for (const auto& ingress : service.status().loadbalancer().ingress())
+        for (const auto& port : ingress.ports())
+            published.insert(port_name(port.protocol(), port.port()));
+    return std::ranges::all_of(service.spec().ports(), [&](const auto& port) {
+        return published.contains(port_name(port.protocol(), port.port()));
+    });
+}
+
+// "" if the Service can have all its ports.
+std::string cluster_port_conflict(const Service& service, const PortHolders& holders,
+                                  const LoadBalancerOptions& options) {
+    for (const auto& port : service.spec().ports()) {
+        const std::string name = port_name(port.protocol(), port.port());
+        if ((port.protocol() == "TCP" && options.cluster_tcp_ports.contains(port.port())) ||
+            (port.protocol() == "UDP" && options.cluster_udp_ports.contains(port.port())))
+            return fmt::format("The cluster itself needs the port {}.", name);
+        if (port.port() >= options.first_node_port && port.port() <= options.last_node_port)
+            return fmt::format("The port {} is in the range of NodePorts.", name);
+        if (const auto holder = holders.find(name); holder != holders.end())
+            return fmt::format("The Service {} has the port {}.", holder->second, name);
+    }
+    return "";
+}
+
+bool suits_service(const std::string& address, const Service& service) {
+    const auto ip = api::read_ip(address);
+    const auto& spec = service.spec();
+    return ip && std::ranges::count(spec.ipfamilies(), ip->address.v4 ? "IPv4" : "IPv6") > 0 &&
+           (spec.loadbalancerip().empty() || spec.loadbalancerip() == address);
+}
+
+// A Service with no better Node keeps its addresses, and so its ports and DNS records.
+void prefer_nodes(std::vector<const BalancingNode*>* nodes, const auto& is_better) {
+    if (std::ranges::any_of(*nodes, is_better)) std::erase_if(*nodes, std::not_fn(is_better));
+}
+
+api::core::LoadBalancerStatus status_with(const std::vector<const BalancingNode*>& nodes,
+                                          const Service& service) {
+    api::core::LoadBalancerStatus out;
+    std::map<bool, std::set<std::string>> by_family;
+    for (const BalancingNode* node : nodes)
+        for (const std::string& address : node->addresses) {
+            auto& published = by_family[address.find(':') == address.npos];
+            if (!suits_service(address, service) || published.size() == kMaxPublishedAddresses ||
+                !published.insert(address).second)
+                continue;
+            auto* ingress = out.add_ingress();
+            ingress->set_ip(address);
+            ingress->set_ipmode("VIP");
+            for (const auto& port : service.spec().ports()) {
+                auto* entry = ingress->add_ports();
+                entry->set_port(port.port());
+                entry->set_protocol(port.protocol());
+            }
+        }
+    return out;
+}
+
+BalancerDecision choose_addresses(const BalancedService& input,
+                                  const std::vector<BalancingNode>& nodes) {
+    const Service& service = *input.service;
+    std::vector<const BalancingNode*> usable;
+    std::string conflict;  // of the first Node that has one
+    for (const BalancingNode& node : nodes) {
+        if (std::ranges::none_of(node.addresses,
+                                 [&](const auto& ip) { return suits_service(ip, service); }))
+            continue;
+        const auto& ports = service.spec().ports();
+        const auto used = std::ranges::find_if(ports, [&](const auto& port) {
+            return node.used_ports.contains(port_name(port.protocol(), port.port()));
+        });
+        if (used == ports.end())
+            usable.push_back(&node);
+        else if (conflict.empty())
+            conflict = fmt::format("A program or a hostPort uses the port {} on the Node {}.",
+                                   port_name(used->protocol(), used->port()), node.name);
+    }
+    if (usable.empty() && !conflict.empty()) return {input.service, {}, "PortConflict", conflict};
+    if (usable.empty())
+        return {input.service,
+                {},
+                "NoNode",
+                service.spec().loadbalancerip().empty()
+                    ? "No worker that coxctl has set up is available for this Service."
+                    : "spec.loadBalancerIP is not the address of an available worker."};
+    prefer_nodes(&usable, [](const BalancingNode* node) { return node->is_ready; });
+    prefer_nodes(&usable, [&](const BalancingNode* node) {
+        return input.endpoint_nodes.contains(node->name);
+    });
+    return {input.service, status_with(usable, service), "Published", conflict};
+}
+
+}  // namespace
+
+std::string port_name(std::string_view protocol, int port) {
+    return fmt::format("{}/{}", protocol, port);
+}
+
+std::vector<BalancerDecision> plan_load_balancers(std::vector<BalancedService> services,
+                                                  std::vector<BalancingNode> nodes,
+                                                  const LoadBalancerOptions& options) {
+    std::ranges::sort(nodes, {}, &BalancingNode::name);
+    std::ranges::sort(services, {}, [](const BalancedService& one) {
+        return std::tuple(!has_published_its_ports(*one.service),
+                          one.service->metadata().creationtimestamp().seconds(),
+                          api::key_of(*one.service));
+    });
+    std::vector<BalancerDecision> out;
+    PortHolders holders;
+    for (const BalancedService& input : services) {
+        const Service& service = *input.service;
+        if (!options.publishes || !wants_node_addresses(service)) {
+            out.push_back({input.service, service.status().loadbalancer(), "", ""});
+            if (has_own_addresses(service)) out.back().status.Clear();
+            continue;
+        }
+        const std::string conflict = cluster_port_conflict(service, holders, options);
+        out.push_back(conflict.empty()
+                          ? choose_addresses(input, nodes)
+                          : BalancerDecision{input.service, {}, "PortConflict", conflict});
+        if (out.back().status.ingress().empty()) continue;
+        for (const auto& port : service.spec().ports())
+            holders[port_name(port.protocol(), port.port())] = api::key_of(service);
+    }
+    return out;
+}
+
+}  // namespace controllers

@@ -1,0 +1,133 @@
+#include "hosts/objects/registries.h"
+
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+
+#include <algorithm>
+
+#include "api/codec/yaml.h"
+#include "base/file.h"
+#include "hosts/node/host_api.h"
+#include "hosts/objects/spec_manifests.h"
+#include "net/https_proxy.h"
+#include "net/pki.h"
+
+namespace tools {
+
+namespace json = boost::json;
+
+namespace {
+
+bool is_registry_host(const std::string& text) {
+    const auto is_allowed = [](unsigned char c) {
+        return std::isalnum(c) != 0 || c == '.' || c == '-' || c == ':' || c == '[' || c == ']';
+    };
+    return !text.empty() && text.size() < 256 && text[0] != '.' &&
+           std::ranges::all_of(text, is_allowed);
+}
+
+// `value`, which is null or a mapping. Unless `fields` is empty, it may have no others.
+base::Result<json::object> mapping_of(const json::value& value, const std::string& path,
+                                      const std::vector<std::string_view>& fields = {}) {
+    if (value.is_null()) return json::object();
+    if (!value.is_object()) return base::invalid_argument(path + ": expected a mapping");
+    for (const auto& entry : value.get_object())
+        if (const std::string_view key = entry.key();
+            !fields.empty() && std::ranges::count(fields, key) == 0)
+            return base::invalid_argument(fmt::format("{}: {:?} is not supported; expected {}",
+                                                      path, key, fmt::join(fields, " or ")));
+    return value.get_object();
+}
+
+base::Result<std::string> text_of_field(const json::value& value, const std::string& path) {
+    if (value.is_null() || value.is_string()) return string_at(value, "");
+    return base::invalid_argument(path + ": expected a string");
+}
+
+base::Result<RegistryAccess> read_access(const Config& config, const json::value& value,
+                                         const std::string& path) {
+    TRY(json::object entry, mapping_of(value, path, {"auth", "tls"}));
+    TRY(json::object auth, mapping_of(entry["auth"], path + ".auth", {"username", "password"}));
+    TRY(json::object tls,
+        mapping_of(entry["tls"], path + ".tls", {"ca_file", "insecure_skip_verify"}));
+    RegistryAccess out;
+    TRY(out.username, text_of_field(auth["username"], path + ".auth.username"));
+    TRY(out.password, text_of_field(auth["password"], path + ".auth.password"));
+    if (out.username.empty() != out.password.empty())
+        return base::invalid_argument(path + ".auth: expected both username and password");
+    const json::value skips = tls["insecure_skip_verify"];
+    if (!skips.is_null() && !skips.is_bool())
+        return base::invalid_argument(path + ".tls.insecure_skip_verify: expected true or false");
+    out.skips_verification = skips == true;
+    TRY(const std::string file, text_of_field(tls["ca_file"], path + ".tls.ca_file"));
+    if (file.empty()) return out;
+    const auto ca = read_spec_file(config, file);
+    const auto parsed = ca ? net::parse_certificate(*ca) : ca.error();
+    if (!parsed) return parsed.error().with_context(path + ".tls.ca_file");
+    out.ca = *ca;
+    return out;
+}
+
+base::Status read_registries_file(const Config& config, Registries* out) {
+    TRY(const std::string text, read_spec_file(config, config.workers.registries));
+    TRY(const json::value yaml, api::parse_yaml(text));
+    TRY(json::object file, mapping_of(yaml, "the file", {"mirrors", "configs"}));
+    TRY(const json::object mirrors, mapping_of(file["mirrors"], "mirrors"));
+    for (const auto& mirror : mirrors) {
+        const std::string registry(mirror.key()), path = "mirrors." + registry;
+        TRY(json::object entry, mapping_of(mirror.value(), path, {"endpoint"}));
+        if (!entry["endpoint"].is_array())
+            return base::invalid_argument(path + ".endpoint: expected a list of URLs");
+        for (const json::value& url : entry["endpoint"].get_array())
+            out->mirrors[registry].push_back(string_at(url, ""));
+    }
+    TRY(const json::object configs, mapping_of(file["configs"], "configs"));
+    for (const auto& entry : configs) {
+        const std::string host(entry.key());
+        TRY(out->hosts[host], read_access(config, entry.value(), "configs." + host));
+    }
+    return {};
+}
+
+}  // namespace
+
+std::string mirror_host(const std::string& url) {
+    if (!url.starts_with("https://") && !url.starts_with("http://")) return "";
+    if (std::ranges::any_of(url, [](unsigned char c) { return c <= ' ' || c > '~' || c == '%'; }))
+        return "";
+    const std::size_t begin = url.find("//") + 2;
+    const std::string host = url.substr(begin, url.find('/', begin) - begin);
+    return is_registry_host(host) ? host : "";
+}
+
+base::Status Registries::check() const {
+    const auto bad_host = [](const char* section, const std::string& host) {
+        return base::invalid_argument(
+            fmt::format("registries: {}: expected HOST or HOST:PORT, not {:?}", section, host));
+    };
+    for (const auto& [registry, urls] : mirrors) {
+        if (!is_registry_host(registry)) return bad_host("mirrors", registry);
+        if (std::ranges::count(urls, "", mirror_host) > 0)
+            return base::invalid_argument(fmt::format(
+                "registries: mirrors.{}.endpoint: expected http or https URLs without credentials",
+                registry));
+    }
+    for (const auto& [host, access] : hosts)
+        if (!is_registry_host(host)) return bad_host("configs", host);
+    if (proxy.empty() && !no_proxy.empty())
+        return base::invalid_argument("registry-no-proxy needs registry-proxy");
+    const auto parsed = net::HttpsProxySettings{proxy, ""}.proxy();
+    return parsed ? base::Status() : parsed.error().with_context("registry-proxy");
+}
+
+base::Result<Registries> read_registries(const Config& config) {
+    Registries out{.proxy = config.workers.registry_proxy,
+                   .no_proxy = config.workers.registry_no_proxy};
+    if (!config.workers.registries.empty())
+        if (const auto done = read_registries_file(config, &out); !done)
+            return done.error().with_context("registries");
+    TRY_VOID(out.check());
+    return out;
+}
+
+}  // namespace tools
