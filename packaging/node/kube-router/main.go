@@ -18,7 +18,9 @@ import (
 	"k8s.io/klog/v2"
 )
 
-type watched struct{ factory informers.SharedInformerFactory }
+type watched struct {
+	factory informers.SharedInformerFactory
+}
 
 func (w watched) Pods() cache.SharedIndexInformer { return w.factory.Core().V1().Pods().Informer() }
 
