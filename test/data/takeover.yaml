@@ -107,9 +107,9 @@ load_balancers:
   - {create: services/a, spec: {<<: *service, type: LoadBalancer}}
   - {create: services/b, spec: {<<: *service, type: LoadBalancer}}
   - {create: services/c, spec: {type: LoadBalancer, ports: [{port: 22}]}}
-  - until: services.all(s, has(s.status.conditions)) && services.map(s, s.status.conditions[0].reason) == ['Published', 'PortConflict', 'PortConflict']
+  - until: services.map(s, has(s.status.conditions), s.status.conditions[0].reason) == ['Published', 'PortConflict', 'PortConflict']
   - delete: services/a
-  - until: services.map(s, has(s.status.loadBalancer.ingress)) == [true, false]
+  - until: services.map(s, has(s.status.loadBalancer.ingress)) == [true, false, false]
 service_ranges:
   - {create: servicecidrs/a, spec: {cidrs: [10.200.0.0/24]}}
   - until: servicecidrs.all(r, has(r.metadata.finalizers) && r.status.conditions[0].status == 'True')
