@@ -88,7 +88,7 @@ def the_site_builds():
     site = pathlib.Path(scratch(), "site")
     build_site.build(MDBOOK, site)
     contains((site / "docs/index.html").read_text(), 'href="concepts.html"')
-    contains("".join(file.read_text() for file in site.glob("searchindex*")), "docs/registries.html#add-mirrors-and-cas")
+    contains("".join(file.read_text() for file in site.glob("searchindex*")), "docs/registries.html#log-in")
 
 
 def a_broken_link_fails_the_site():
