@@ -30,7 +30,7 @@ PATHS = ["haproxy", "workers"]
 LEASE_PERIOD_S = 10
 # As `coxctl init` sets it.
 SHUTDOWN_DELAY = "shutdown-delay-duration: 2s"
-HEADER = """| Path | Event | Moved nodes | Handshakes for each | Failed requests | Longest renewal (s) | Heartbeats by member (%) |
+HEADER = """| Path | Event | Moves | Handshakes per move | Failed requests | Longest renewal (s) | By member (%) |
 |---|---|---|---|---|---|---|"""
 
 

@@ -146,9 +146,7 @@ def report_workers(one: Costs, many: Costs) -> None:
     for (name, a), b in zip(one.items(), many.values(), strict=True):
         print(f"| {name} | {a.cpu_us:,.0f}; {b.cpu_us:,.0f} | {a.memory_mb:,.0f}; {b.memory_mb:,.0f} |")
     ratios = [many[name].memory_mb / cost.memory_mb for name, cost in one.items()]
-    print(
-        f"\nMemory with {cluster.MANY_WORKERS} workers over one: {ratios[-1]:.2f} at the end, {max(ratios):.2f} at most\n"
-    )
+    print(f"\nThe ratio of their memory is {ratios[-1]:.2f} at the end, and {max(ratios):.2f} at most.\n")
 
 
 def main() -> None:
