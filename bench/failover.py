@@ -8,6 +8,8 @@ Paths:
 
 import argparse
 import contextlib
+import dataclasses
+import itertools
 import json
 import pathlib
 import re
@@ -27,6 +29,7 @@ from harness import Failure
 from harness.api import Api
 
 PATHS = ["haproxy", "workers"]
+FAULTS = ["restart", "kill"]
 LEASE_PERIOD_S = 10
 # As `coxctl init` sets it.
 SHUTDOWN_DELAY = "shutdown-delay-duration: 2s"
@@ -79,39 +82,50 @@ def heartbeat_shares(members: list[Api]) -> str:
     return "; ".join(f"{100 * count / sum(grown):.0f}" for count in grown)
 
 
-def measure(path: str, plane: Coxswain, nodes: Nodes, members: list[Api], options: argparse.Namespace) -> None:
+@dataclasses.dataclass
+class Trial:
+    """A new cluster whose nodes are spread evenly, and have one connection each."""
+
+    path: str
+    plane: Coxswain
+    members: list[Api]
+    nodes: Nodes
+    node_count: int
+
     @contextlib.contextmanager
-    def event(name: str, running_members: int = len(members)) -> Iterator[None]:
-        first = len(nodes.reports) - 1
+    def event(self, name: str, has_all_members: bool = True) -> Iterator[None]:
+        """Prints a row for what happens inside, and during the next Lease period."""
+        first = len(self.nodes.reports) - 1
         yield
-        shares = heartbeat_shares(members[:running_members])
-        nodes.settle(0)
-        reports = nodes.reports[first:]
-        moved, handshakes, failures = (
+        shares = heartbeat_shares(self.members) if has_all_members else ""
+        self.nodes.settle(0 if has_all_members else LEASE_PERIOD_S)
+        reports = self.nodes.reports[first:]
+        moves, handshakes, failures = (
             reports[-1][key] - reports[0][key] for key in ("connections", "handshakes", "failures")
         )
         longest_s = max(report["longest_renewal_ms"] for report in reports[1:]) / 1000
-        each = f"{handshakes / moved:.2f}" if moved else ""
-        print(f"| {path} | {name} | {moved} | {each} | {failures} | {longest_s:.2f} | {shares} |", flush=True)
+        each = f"{handshakes / moves:.2f}" if moves else ""
+        print(f"| {self.path} | {name} | {moves} | {each} | {failures} | {longest_s:.2f} | {shares} |", flush=True)
         if failures:
             print("The last failure:", reports[-1]["last_failure"], file=sys.stderr)
 
-    nodes.settle(LEASE_PERIOD_S)
-    with event("A rolling restart"):
-        for number, member in enumerate(members, 1):
-            plane.command("stop-member", f"m{number}")
-            plane.command("start-member", f"m{number}")
-            wait_until(f"m{number} is ready", member.is_ready, 120)
-            nodes.settle(3)
-    # Each member starts after 35 s at most, and moves ten clients in a second.
-    with event("The clients spread again"):
-        time.sleep(35 + options.nodes * 2 / 3 / 10 + LEASE_PERIOD_S)
-    with event("A killed member", len(members) - 1):
-        plane.command("kill-member", f"m{len(members)}")
-        nodes.settle(LEASE_PERIOD_S)
+    def restart(self) -> None:
+        with self.event("A rolling restart"):
+            for number, member in enumerate(self.members, 1):
+                self.plane.command("stop-member", f"m{number}")
+                self.plane.command("start-member", f"m{number}")
+                wait_until(f"m{number} is ready", member.is_ready, 120)
+                self.nodes.settle(3)
+        # Each member begins after 35 s at most, and moves ten clients in a second.
+        with self.event("The clients spread again"):
+            time.sleep(35 + self.node_count * 2 / 3 / 10 + LEASE_PERIOD_S)
+
+    def kill(self) -> None:
+        with self.event("The leader is killed", has_all_members=False):
+            self.plane.command("kill-member", "leader")
 
 
-def run_path(path: str, directory: pathlib.Path, options: argparse.Namespace) -> None:
+def run_trial(path: str, fault: str, directory: pathlib.Path, options: argparse.Namespace) -> None:
     plane = Coxswain(options.bin, directory, 3, [SHUTDOWN_DELAY, *options.set])
     if path == "workers":
         plane.flags.remove("--haproxy")
@@ -128,13 +142,18 @@ def run_path(path: str, directory: pathlib.Path, options: argparse.Namespace) ->
         flags = f"-server-ca={access.server_ca}", f"-client-ca={access.client_ca_pair}"
         load = stack.enter_context(running(directory.parent / "kubelets", *flags))
         members = [Access(url, access.server_ca, "", access.admin_pair).client() for url in servers]
-        measure(path, plane, Nodes(load, urls), members, options)
+        trial = Trial(path, plane, members, Nodes(load, urls), options.nodes)
+        trial.nodes.settle(0)
+        # Each node has renewed its Lease after this.
+        time.sleep(LEASE_PERIOD_S)
+        getattr(trial, fault)()
 
 
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     add = parser.add_argument
     add("--paths", type=cluster.names_from(PATHS), default=PATHS, help="comma-separated (default: all)")
+    add("--faults", type=cluster.names_from(FAULTS), default=FAULTS, help="comma-separated (default: all)")
     add("--nodes", type=cluster.positive, default=500, help="(default: %(default)s)")
     add("--set", action="append", default=[], metavar="'KEY: VALUE'", help="a line for each member's configuration")
     add("--bin", type=cluster.absolute, default=cluster.SOURCE / "build/tools", help="directory of coxswain and coxctl")
@@ -148,9 +167,9 @@ def main() -> None:
     with tempfile.TemporaryDirectory(prefix="coxswain-bench-") as name:
         run("go", "build", "-C", cluster.SOURCE / "bench/kubelets", "-buildvcs=false", "-o", f"{name}/kubelets")
         print(HEADER, flush=True)
-        for path in options.paths:
-            (directory := pathlib.Path(name, path)).mkdir()
-            run_path(path, directory, options)
+        for path, fault in itertools.product(options.paths, options.faults):
+            (directory := pathlib.Path(name, f"{path}-{fault}")).mkdir()
+            run_trial(path, fault, directory, options)
 
 
 if __name__ == "__main__":
