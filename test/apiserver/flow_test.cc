@@ -168,9 +168,11 @@ TEST_F(SeatsTest, ALevelBorrowsIdleSeatsUpToItsLimitAndTheLenderKeepsItsOwn) {
     const auto lender = add_level({.nominal = 10, .lendable = 6});
     const auto modest = add_level({.nominal = 2, .borrowable = 2});
     const auto greedy = add_level({.nominal = 2, .borrowable = 100});
-    EXPECT_EQ(request(modest, "a", 1, 3) + request(modest, "b") + request(modest, "c"), "GGL");
-    EXPECT_EQ(request(greedy, "a", 1, 5) + request(greedy, "b") + request(greedy, "c"), "GGL");
-    EXPECT_EQ(request(lender, "a", 1, 9) + request(lender, "b") + request(lender, "c"), "GGL");
+    for (const auto& [level, width] : {std::pair(modest, 3), {greedy, 5}, {lender, 9}}) {
+        EXPECT_EQ(request(level, "a", 1, width), "G");
+        EXPECT_EQ(request(level, "b"), "G");
+        EXPECT_EQ(request(level, "c"), "L");
+    }
 }
 
 TEST_F(SeatsTest, ALevelWithoutSharesRunsOneRequestAtATime) {
