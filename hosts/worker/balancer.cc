@@ -25,24 +25,25 @@ constexpr base::Millis kCheckInterval{2000}, kCheckTimeout{3000};
 constexpr int kFailuresToClose = 2;
 
 struct Link {
+    // Flights are runs of bytes in one direction, of which the client sends the odd ones. A TLS
+    // server has the client's certificate when it responds for the second time.
+    enum Stage { kClosed = 0, kResponded = 2, kEstablished = 4 };
+
     tcp::socket client, server;
-    // It may be empty. It is called with true when the handshake is complete, and with false when
-    // the link has ended.
-    std::function<void(bool)> report;
-    int flights = 0;  // runs of bytes in one direction: the client has sent the odd ones
+    std::function<void(Stage)> report;  // may be empty
+    int flights = 0;
 
     explicit Link(asio::io_context& context) : client(context), server(context) {}
+    // Before the bytes are forwarded.
     void note_bytes(const tcp::socket* from) {
-        // A TLS server has the client's certificate when it responds for the second time.
-        constexpr int kHandshakeFlights = 4;
-        if (flights == kHandshakeFlights || (from == &client) == (flights % 2 == 1)) return;
-        if (++flights == kHandshakeFlights && report) report(true);
+        if (flights == kEstablished || (from == &client) == (flights % 2 == 1)) return;
+        if (++flights % 2 == 0 && report) report(Stage(flights));
     }
     // Also ends a connect(), and the other direction.
     void close() {
         for (tcp::socket* socket : {&client, &server})
             ::shutdown(socket->native_handle(), SHUT_RDWR);
-        if (report) std::exchange(report, nullptr)(false);
+        if (report) std::exchange(report, nullptr)(kClosed);
     }
 };
 
@@ -195,19 +196,22 @@ class Balancer final : public LoopbackBalancer {
         link->close();
     }
 
-    void carry_out(Door* door, const DialGate::Effects& effects) {
+    // Call it after each event of the door's gate.
+    void advance(Door* door) {
+        const DialGate::Effects effects = door->gate.on_time(base::steady_now());
         for (const DialGate::Dial dial : effects.drop)
             door->held.erase(dial);
         if (const auto due = door->gate.due())
-            door->timer.after(
-                std::chrono::ceil<base::Millis>(*due - base::steady_now()),
-                [this, door] { carry_out(door, door->gate.on_time(base::steady_now())); });
+            door->timer.after(std::chrono::ceil<base::Millis>(*due - base::steady_now()),
+                              [this, door] { advance(door); });
         if (!effects.pass || tasks_.stopping()) return;
         const auto link = std::move(door->held.extract(*effects.pass).mapped());
-        link->report = [this, door, dial = *effects.pass](bool is_established) {
-            const auto now = base::steady_now();
-            carry_out(door, is_established ? door->gate.on_established(dial, now)
-                                           : door->gate.on_closed(dial, now));
+        link->report = [this, door, own = DialGate::Established{.dial = *effects.pass}](
+                           Link::Stage stage) mutable {
+            if (stage == Link::kResponded) own.covers = door->dials;
+            if (stage == Link::kEstablished) door->gate.on_established(own, base::steady_now());
+            if (stage == Link::kClosed) door->gate.on_closed(own.dial, base::steady_now());
+            advance(door);
         };
         tasks_.spawn("connect", forward(link));
     }
@@ -215,7 +219,8 @@ class Balancer final : public LoopbackBalancer {
     void admit(Door* door, std::shared_ptr<Link> link) {
         if (!door->is_gated) return tasks_.spawn("connect", forward(std::move(link)));
         door->held[++door->dials] = std::move(link);
-        carry_out(door, door->gate.on_dial(door->dials, base::steady_now()));
+        door->gate.on_dial(door->dials, base::steady_now());
+        advance(door);
     }
 
     base::Awaitable<void> accept(Door* door) {

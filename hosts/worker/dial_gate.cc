@@ -4,41 +4,40 @@
 
 namespace tools {
 
-DialGate::Effects DialGate::on_dial(Dial dial, base::SteadyTime now) {
-    CHECK(leader_ || waiting_.empty(), "a dial waits only for another one");
-    waiting_.push_back(dial);
-    return leader_ ? Effects{} : pass_next(now);
+void DialGate::on_dial(Dial dial, base::SteadyTime now) {
+    CHECK(due_ || waiting_.empty(), "a waiting dial has a time");
+    waiting_.emplace(dial, now);
+    if (!due_) due_ = now + kGathering;
 }
 
-DialGate::Effects DialGate::on_established(Dial dial, base::SteadyTime now) {
-    if (leader_ && !leader_->is_established) leader_ = {dial, now + kHandOver, true};
-    return {};
+void DialGate::on_established(Established connection, base::SteadyTime now) {
+    if (covers_) return;
+    leader_ = connection.dial;
+    covers_ = connection.covers;
+    due_ = now + kHandOver;
 }
 
-DialGate::Effects DialGate::on_closed(Dial dial, base::SteadyTime now) {
-    return leader_ && leader_->dial == dial ? pass_next(now) : Effects{};
+void DialGate::on_closed(Dial dial, base::SteadyTime now) {
+    if (leader_ != dial) return;
+    covers_.reset();
+    due_ = now;
 }
 
 DialGate::Effects DialGate::on_time(base::SteadyTime now) {
-    if (!leader_ || now < leader_->until) return {};
-    if (!leader_->is_established) return pass_next(now);
-    Effects out{.pass = {}, .drop = {waiting_.begin(), waiting_.end()}};
-    waiting_.clear();
-    leader_.reset();
+    Effects out;
+    if (!due_ || now < *due_) return out;
+    while (!waiting_.empty()) {
+        const auto [dial, since] = *waiting_.begin();
+        if (covers_ < dial && now < since + kAbandoned) break;
+        out.drop.push_back(dial);
+        waiting_.erase(dial);
+    }
+    // The latest dial has the most time left for its handshake.
+    if (!waiting_.empty()) out.pass = waiting_.extract(std::prev(waiting_.end())).key();
+    leader_ = out.pass;
+    covers_.reset();
+    due_ = out.pass ? std::optional(now + kPatience) : std::nullopt;
     return out;
-}
-
-std::optional<base::SteadyTime> DialGate::due() const {
-    return leader_ ? std::optional(leader_->until) : std::nullopt;
-}
-
-DialGate::Effects DialGate::pass_next(base::SteadyTime now) {
-    leader_.reset();
-    if (waiting_.empty()) return {};
-    const Dial next = waiting_.front();
-    waiting_.pop_front();
-    leader_ = {next, now + kPatience};
-    return {.pass = next, .drop = {}};
 }
 
 }  // namespace tools

@@ -2,7 +2,7 @@
 
 #include <gtest/gtest.h>
 
-#include <set>
+#include <map>
 
 #include "base/random.h"
 
@@ -11,55 +11,70 @@ namespace {
 
 using Dials = std::vector<DialGate::Dial>;
 
-constexpr base::SteadyTime kFirstDial{};
+struct DialGateTest : testing::Test {
+    void dial(const Dials& dials) {
+        for (const DialGate::Dial one : dials)
+            gate.on_dial(one, now);
+    }
+    DialGate::Effects wait() { return gate.on_time(now = gate.due().value()); }
 
-TEST(DialGate, DropsTheDialsThatHaveWaitedForAConnection) {
     DialGate gate;
-    EXPECT_EQ(gate.on_dial(1, kFirstDial).pass, 1U);
-    EXPECT_FALSE(gate.on_dial(2, kFirstDial).pass);
-    gate.on_established(1, kFirstDial);
-    // The program had begun this one before it had the connection.
-    EXPECT_FALSE(gate.on_dial(3, kFirstDial).pass);
-    EXPECT_EQ(gate.on_time(kFirstDial).drop, Dials());
-    EXPECT_EQ(gate.on_time(gate.due().value()).drop, (Dials{2, 3}));
+    base::SteadyTime now;
+};
+
+TEST_F(DialGateTest, DropsTheDialsThatHaveWaitedForAConnection) {
+    dial({1, 2});
+    EXPECT_EQ(wait().pass, 2U);
+    dial({3});
+    gate.on_established({.dial = 2, .covers = 3}, now);
+    EXPECT_EQ(gate.on_time(now).drop, Dials());
+    EXPECT_EQ(wait().drop, (Dials{1, 3}));
     EXPECT_FALSE(gate.due());
-    EXPECT_EQ(gate.on_dial(4, kFirstDial + DialGate::kHandOver).pass, 4U);
 }
 
-TEST(DialGate, PassesTheNextDialIfOneFailsOrHangs) {
-    DialGate gate;
-    for (const DialGate::Dial dial : Dials{1, 2, 3, 4, 5})
-        gate.on_dial(dial, kFirstDial);
-    EXPECT_EQ(gate.on_closed(1, kFirstDial).pass, 2U);
-    const auto later = kFirstDial + DialGate::kPatience;
-    EXPECT_EQ(gate.on_time(later).pass, 3U);
+// As when more than 100 requests have waited.
+TEST_F(DialGateTest, PassesADialThatTheProgramMadeWhenItHadTheConnection) {
+    dial({1, 2});
+    wait();
+    dial({3});
+    gate.on_established({.dial = 2, .covers = 2}, now);
+    const auto effects = wait();
+    EXPECT_EQ(effects.drop, Dials{1});
+    EXPECT_EQ(effects.pass, 3U);
+}
+
+TEST_F(DialGateTest, PassesAnotherDialIfOneFailsOrHangs) {
+    dial({1, 2, 3, 4, 5});
+    EXPECT_EQ(wait().pass, 5U);
+    gate.on_closed(5, now);
+    EXPECT_EQ(gate.on_time(now).pass, 4U);
+    EXPECT_EQ(wait().pass, 3U);
     // The slow one wins, and then the server rejects its certificate.
-    gate.on_established(2, later);
-    EXPECT_FALSE(gate.on_closed(3, later).pass);
-    EXPECT_EQ(gate.on_closed(2, later).pass, 4U);
+    gate.on_established({.dial = 4, .covers = 5}, now);
+    gate.on_closed(3, now);
+    EXPECT_FALSE(gate.on_time(now).pass);
+    gate.on_closed(4, now);
+    EXPECT_EQ(gate.on_time(now).pass, 2U);
 }
 
-TEST(DialGate, EachDialIsPassedOrDroppedOnce) {
+TEST_F(DialGateTest, EachDialIsPassedOrDroppedOnceAndSoon) {
     base::Random random(1);
-    DialGate gate;
-    auto now = kFirstDial;
-    std::set<DialGate::Dial> held;
+    std::map<DialGate::Dial, base::SteadyTime> held;
     DialGate::Dial dials = 0, passed = 0;
-    const auto carry_out = [&](const DialGate::Effects& effects) {
+    for (int i = 0; i < 4000 || gate.due(); ++i) {
+        // In the second half, no server responds.
+        const auto choice = i >= 4000 ? 3 : i < 2000 ? random.below(4) : random.below(8) / 7 * 3;
+        if (choice == 0) dial({held.emplace(++dials, now).first->first});
+        if (choice == 1) gate.on_established({passed, dials - random.below(dials + 1)}, now);
+        if (choice == 2) gate.on_closed(passed - random.below(2), now);
+        if (choice != 3 || !gate.due()) continue;
+        const auto effects = wait();
         passed = effects.pass.value_or(passed);
         EXPECT_EQ(held.erase(passed), effects.pass ? 1U : 0U);
-        for (const DialGate::Dial dial : effects.drop)
-            EXPECT_EQ(held.erase(dial), 1U);
-    };
-    for (int i = 0; i < 2000; ++i) {
-        const auto choice = random.below(4);
-        if (choice == 0) carry_out(gate.on_dial(*held.insert(++dials).first, now));
-        if (choice == 1) carry_out(gate.on_established(passed, now));
-        if (choice == 2) carry_out(gate.on_closed(passed - random.below(2), now));
-        if (choice == 3) carry_out(gate.on_time(now += base::Millis(random.below(1500))));
+        for (const DialGate::Dial dropped : effects.drop)
+            EXPECT_EQ(held.erase(dropped), 1U);
+        EXPECT_TRUE(held.empty() || now < held.begin()->second + DialGate::kAbandoned);
     }
-    while (const auto due = gate.due())
-        carry_out(gate.on_time(*due));
     EXPECT_TRUE(held.empty());
 }
 
