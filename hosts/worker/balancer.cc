@@ -26,24 +26,32 @@ constexpr int kFailuresToClose = 2;
 
 struct Link {
     // Flights are runs of bytes in one direction, of which the client sends the odd ones. A TLS
-    // server has the client's certificate when it responds for the second time.
-    enum Stage { kClosed = 0, kResponded = 2, kEstablished = 4 };
+    // client cannot use the connection before its second one, to which the server responds.
+    static constexpr int kClientFinished = 3, kEstablished = 4;
 
     tcp::socket client, server;
-    std::function<void(Stage)> report;  // may be empty
+    // It may be empty. It gets true when the handshake is complete, and false at the link's end.
+    std::function<void(bool)> report;
     int flights = 0;
+    DialGate::Dial covers = 0;
 
     explicit Link(asio::io_context& context) : client(context), server(context) {}
-    // Before the bytes are forwarded.
+    // Call it without suspending after the read, so that is_unusable() misses no bytes.
     void note_bytes(const tcp::socket* from) {
         if (flights == kEstablished || (from == &client) == (flights % 2 == 1)) return;
-        if (++flights % 2 == 0 && report) report(Stage(flights));
+        if (++flights == kEstablished && report) report(true);
+    }
+    // On loopback, what the client has sent before a dial is here before that dial.
+    bool is_unusable() const {
+        boost::system::error_code ec;
+        return flights + 1 < kClientFinished ||
+               (flights < kClientFinished && client.available(ec) == 0);
     }
     // Also ends a connect(), and the other direction.
     void close() {
         for (tcp::socket* socket : {&client, &server})
             ::shutdown(socket->native_handle(), SHUT_RDWR);
-        if (report) std::exchange(report, nullptr)(kClosed);
+        if (report) std::exchange(report, nullptr)(false);
     }
 };
 
@@ -60,6 +68,7 @@ struct Door {
     base::Timer timer;
     DialGate::Dial dials = 0;
     std::map<DialGate::Dial, std::shared_ptr<Link>> held;
+    std::vector<std::weak_ptr<Link>> passed;  // at least those that the program cannot use yet
 };
 
 struct Backend {
@@ -81,11 +90,15 @@ base::Awaitable<void> copy_bytes(std::shared_ptr<Link> link, tcp::socket* from, 
     ::setsockopt(to->native_handle(), IPPROTO_TCP, TCP_NODELAY, &on, sizeof on);
     std::string buffer(16 << 10, '\0');
     boost::system::error_code ec;
+    from->non_blocking(true, ec);
     for (auto token = asio::redirect_error(asio::use_awaitable, ec); !ec;) {
-        const std::size_t size = co_await from->async_read_some(asio::buffer(buffer), token);
-        if (ec) break;
-        link->note_bytes(from);
-        co_await asio::async_write(*to, asio::buffer(buffer.data(), size), token);
+        const std::size_t size = from->read_some(asio::buffer(buffer), ec);
+        if (ec == asio::error::would_block) {
+            co_await from->async_wait(tcp::socket::wait_read, token);
+        } else if (!ec) {
+            link->note_bytes(from);
+            co_await asio::async_write(*to, asio::buffer(buffer.data(), size), token);
+        }
     }
     link->close();
 }
@@ -206,19 +219,27 @@ class Balancer final : public LoopbackBalancer {
                               [this, door] { advance(door); });
         if (!effects.pass || tasks_.stopping()) return;
         const auto link = std::move(door->held.extract(*effects.pass).mapped());
-        link->report = [this, door, own = DialGate::Established{.dial = *effects.pass}](
-                           Link::Stage stage) mutable {
-            if (stage == Link::kResponded) own.covers = door->dials;
-            if (stage == Link::kEstablished) door->gate.on_established(own, base::steady_now());
-            if (stage == Link::kClosed) door->gate.on_closed(own.dial, base::steady_now());
+        link->covers = door->dials;
+        link->report = [this, door, dial = *effects.pass, own = link.get()](bool is_established) {
+            if (is_established)
+                door->gate.on_established({dial, own->covers}, base::steady_now());
+            else
+                door->gate.on_closed(dial, base::steady_now());
             advance(door);
         };
+        door->passed.push_back(link);
         tasks_.spawn("connect", forward(link));
     }
 
     void admit(Door* door, std::shared_ptr<Link> link) {
         if (!door->is_gated) return tasks_.spawn("connect", forward(std::move(link)));
         door->held[++door->dials] = std::move(link);
+        std::erase_if(door->passed, [](const auto& weak) {
+            const auto passed = weak.lock();
+            return !passed || !passed->is_unusable();
+        });
+        for (const auto& passed : door->passed)
+            passed.lock()->covers = door->dials;
         door->gate.on_dial(door->dials, base::steady_now());
         advance(door);
     }

@@ -12,7 +12,7 @@
 #include <optional>
 #include <vector>
 
-#include "base/clock.h"
+#include "base/loop.h"
 
 namespace tools {
 
@@ -36,8 +36,8 @@ class DialGate {
     };
 
     void on_dial(Dial dial, base::SteadyTime now);
-    // A dial that has passed has completed its handshake. `covers` was the latest dial when the
-    // program got the server's first response.
+    // A dial that has passed has completed its handshake. `covers` is the latest dial that the
+    // program has made before it could use this connection.
     struct Established {
         Dial dial = 0;
         Dial covers = 0;
