@@ -8,6 +8,7 @@
 #include <map>
 
 #include "base/blocking.h"
+#include "base/clock.h"
 #include "base/random.h"
 #include "hosts/system/progress.h"
 #include "hosts/worker/dial_gate.h"
