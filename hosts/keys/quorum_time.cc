@@ -96,14 +96,17 @@ QuorumTime QuorumTime::measure(const HostFiles& files) {
     static base::Guarded<RecentTime> recent;
     const auto now = std::chrono::steady_clock::now();
     RecentTime next{{}, files.voters(), now, wall_minus_steady()};
-    if (const RecentTime last = *recent.lock();
-        now < last.until && last.voters == next.voters && !last.is_before_a_step())
-        return last.time;
+    RecentTime last = *recent.lock();
+    if (last.is_before_a_step()) last = {};
+    if (now < last.until && last.voters == next.voters) return last.time;
     query_silent_voters(files, next.voters, &next.time);
     // One timeout may be a pause of this host, and silence lets it rely on its own clock.
     if (!next.time.check_confirmed()) query_silent_voters(files, next.voters, &next.time);
     // A step would pass for a long round trip, which explains any offset.
     if (next.is_before_a_step()) return measure(files);
+    // A network outage does not make a wrong clock right.
+    for (auto& [url, offset] : next.time.offsets)
+        if (!offset && !clock_agrees(last.time.offsets[url])) offset = last.time.offsets[url];
     next.until = std::chrono::steady_clock::now() + seconds(next.time.check_confirmed() ? 600 : 2);
     *recent.lock() = next;
     return next.time;

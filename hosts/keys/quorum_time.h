@@ -30,7 +30,8 @@ struct QuorumTime {
     std::map<std::string, std::optional<std::chrono::seconds>> offsets;
 
     // Queries the voters that the host directory names. Blocks for up to four seconds, unless a
-    // recent result is still good: one that no step of this host's clock has outdated. Any thread.
+    // recent result is still good: one that no step of this host's clock has outdated. Until such
+    // a step, a voter that has disagreed and is now silent still disagrees. Any thread.
     static QuorumTime measure(const HostFiles& files);
 
     // For a change that this node can repeat later, such as its own certificate: it fails if more

@@ -44,6 +44,10 @@ def logged_reports(host: LabHost) -> int:
     return host.read("state/log").count(OUTVOTED)
 
 
+def logs_its_clock(host: LabHost, after: int) -> None:
+    eventually(f"{host.name} logs its clock", lambda: logged_reports(host) > after, 60, 0.5)
+
+
 def rejects_changes(host: LabHost) -> None:
     before = revocations()
     for command in "revoke user bob", "revoke keys", "kubeconfig create --user bob", "certs renew --authority":
@@ -106,7 +110,7 @@ def a_host_that_is_minutes_behind_enforces_revocations_but_postpones_its_certifi
     contains(run("openssl", "x509", "-noout", "-text", stdin=m3.read("master.pem")), "DNS:api.example.com")
 
 
-def a_host_that_is_years_off_changes_nothing_while_it_runs_or_at_its_start() -> None:
+def a_host_that_is_years_off_changes_nothing_even_if_it_is_cut_off_or_restarted() -> None:
     before = certificates(*nodes)
     for offset in 20 * YEAR, -3 * YEAR:
         m3.set_clock(offset)
@@ -114,11 +118,13 @@ def a_host_that_is_years_off_changes_nothing_while_it_runs_or_at_its_start() -> 
         keyring = (m1.dir / "keyring").read_bytes()
         rejects_changes(m3)
         equal([finding["check"] for finding in m3.diagnosis()["findings"]], ["clock"])
+        m3.run("ip", "link", "set", "eth0", "down")
+        logs_its_clock(m3, after=logged_reports(m3))
         m3.power_off()
         reports = logged_reports(m3)
         m3.boot()
         with m3.in_background("start") as starting:
-            eventually("m3 logs its clock", lambda reports=reports: logged_reports(m3) > reports, 60, 0.5)
+            logs_its_clock(m3, after=reports)
             equal(accepts(m1, "bob"), True)
             m3.set_clock(0)
             starting.communicate()
@@ -163,7 +169,7 @@ main(
         a_revocation_covers_the_certificate_of_a_host_that_is_slightly_ahead,
         revocations_are_listed,
         a_host_that_is_minutes_behind_enforces_revocations_but_postpones_its_certificates,
-        a_host_that_is_years_off_changes_nothing_while_it_runs_or_at_its_start,
+        a_host_that_is_years_off_changes_nothing_even_if_it_is_cut_off_or_restarted,
         a_host_that_takes_its_certificate_for_expired_misses_no_revocation,
         a_cluster_starts_after_its_certificates_have_expired_and_rotates_its_cas,
         it_also_starts_once_all_clocks_are_back,
