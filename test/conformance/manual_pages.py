@@ -231,6 +231,8 @@ def an_application_is_reached_from_outside() -> None:
     new_host("laptop", 100)
     page("tutorial.md").run("Create the cluster", "Run a workload", "Check the result")
     page("expose.md").run()
+    for step in page("tutorial.md").section("Add a second host"):
+        step.has_run = True  # by nodes/tutorial.py, whose hosts have flannel
     page("tutorial.md").run()
 
 
