@@ -5,6 +5,7 @@ pages' own tests have the rest. Each story starts with empty hosts. Name one to 
 import json
 import os
 import pathlib
+import re
 import shlex
 import shutil
 import socket
@@ -15,8 +16,8 @@ import threading
 from conformance.nodes.images import layer, with_libraries
 from conformance.nodes.node_host import NodeHost
 from conformance.nodes.registry import REGISTRY, Registry, busybox_image, start_registry
-from conformance.operators.programs import CACHE, QUICKLY, go
-from harness import COXCTL, COXSWAIN, SOURCE, equal, eventually, main, run
+from conformance.operators.programs import CACHE, QUICKLY, go, installed
+from harness import COXCTL, COXSWAIN, SOURCE, contains, equal, eventually, main, run
 from harness.manual import Shell, log_in, new_host, no_command_was_left_out, page, shells
 from harness.namespaces import DISKS, INSIDE, OWN, NamespaceHost, isolate
 
@@ -26,6 +27,7 @@ CA_FILES = {
     "w1": "<(sed -n 's/.*certificate-authority-data: //p' /etc/kubernetes/kubelet.conf | base64 -d)",
 }
 GREETER = CACHE / "greeter"
+SETUP_ENVTEST = "sigs.k8s.io/controller-runtime/tools/setup-envtest", "v0.25.3"
 EXPORTER = "system:serviceaccount:monitoring:exporter"
 WIDGETS = """
 apiVersion: apiextensions.k8s.io/v1
@@ -229,6 +231,7 @@ def download_the_operators_modules() -> None:
     module = "module example.com/greeter\ngo 1.26.0\nrequire sigs.k8s.io/controller-runtime v0.25.0\n"
     (GREETER / "go.mod").write_text(module)
     go("mod", "tidy", cwd=GREETER)
+    installed(*SETUP_ENVTEST)
 
 
 def an_operator_is_tested() -> None:
@@ -239,6 +242,18 @@ def an_operator_is_tested() -> None:
     page("envtest.md").run()
 
 
+def setup_envtest_installs_an_archive() -> None:
+    (block,) = re.findall(r"^```sh\n(.*?)\n```", page("envtest.md").path.read_text(), re.M | re.S)
+    build, serve, use = block.splitlines()
+    run("bash", "-c", build, cwd=SOURCE, timeout=1800)
+    server = subprocess.Popen(shlex.split(serve.removesuffix("&")), cwd=SOURCE)
+    env = {"PATH": f"{installed(*SETUP_ENVTEST).parent}:/usr/bin", "XDG_DATA_HOME": str(DISKS)}
+    assets = eventually("the index is served", lambda: run("bash", "-c", use, env=env))
+    server.terminate()
+    equal(pathlib.Path(assets, "emulated-version").read_text(), "1.34\n")
+    contains(run(f"{assets}/kube-apiserver", "--version"), "Kubernetes")
+
+
 def new_worker(name: str, number: int) -> NodeHost:
     os.environ["PATH"] += f":{SOURCE}/.cache/kubernetes/bin:{SOURCE}/.cache/coredns/bin"
     host = NodeHost(name, number).install(has_package=False)
@@ -246,14 +261,18 @@ def new_worker(name: str, number: int) -> NodeHost:
     return host
 
 
+def end_the_tutorial() -> None:
+    for step in page("tutorial.md").section("Add a second host"):
+        step.has_run = True  # by nodes/tutorial.py, whose hosts have flannel
+    page("tutorial.md").run()
+
+
 def an_application_is_reached_from_outside() -> None:
     new_worker("cp1", 11).add_images("tutorial", busybox_image("busybox:stable"))
     new_host("laptop", 100)
     page("tutorial.md").run("Create the cluster", "Run a workload", "Check the result")
     page("expose.md").run()
-    for step in page("tutorial.md").section("Add a second host"):
-        step.has_run = True  # by nodes/tutorial.py, whose hosts have flannel
-    page("tutorial.md").run()
+    end_the_tutorial()
 
 
 def traefik_routes_a_host_name() -> None:
@@ -267,7 +286,7 @@ def traefik_routes_a_host_name() -> None:
     new_host("laptop", 100)
     page("tutorial.md").run("Create the cluster", "Run a workload", "Check the result")
     page("ingress.md").run()
-    page("tutorial.md").run()
+    end_the_tutorial()
 
 
 def a_worker_pulls_private_images() -> None:
@@ -304,7 +323,7 @@ STORIES = {
     "hardening": [a_cluster_is_hardened],
     "upgrade": [a_release_is_rolled_out],
     "local": [clusters_are_used_in_tests],
-    "envtest": [an_operator_is_tested],
+    "envtest": [an_operator_is_tested, setup_envtest_installs_an_archive],
     "tutorial": [an_application_is_reached_from_outside],
     "ingress": [traefik_routes_a_host_name],
     "worker": [a_worker_pulls_private_images],
