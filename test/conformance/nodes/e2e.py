@@ -28,6 +28,7 @@ EXTENDED_LEFT_OUT = {
     r"LocalVolumeType: block|loopback local block": "it would attach the machine's loop devices",
     r"\[Flaky\]": "upstream marks it as flaky",
 }
+NETWORK_POLICY_LABELS = "sig-network && Feature: consistsOf NetworkPolicy"
 
 
 def images(base):
@@ -59,12 +60,15 @@ def images(base):
 def main():
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--extended", action="store_true", help="run the non-conformance specs of the control plane's SIGs instead")
+    parser.add_argument("--network-policy", action="store_true", help="run the specs of NetworkPolicy instead")
     parser.add_argument("--focus", help="a regular expression for their names")
     parser.add_argument("--labels", help="as Ginkgo's --label-filter")
     parser.add_argument("--at-once", type=int, default=10, help="each takes about 800 MB")
     parser.add_argument("--report", help="write Ginkgo's JSON report to this file")
     args = parser.parse_args()
     labels, focus = (EXTENDED_LABELS, EXTENDED_FOCUS) if args.extended else ("Conformance", ".")
+    if args.network_policy:
+        labels = NETWORK_POLICY_LABELS
     left_out = [*LEFT_OUT, *(EXTENDED_LEFT_OUT if args.extended else ())]
     for name in ("e2e.test", "ginkgo", "agnhost", "nonewprivs", "sample-apiserver"):
         program(name)
