@@ -220,7 +220,8 @@ void judge_cgroups(const HostObstacles& found, HostVerdict* out) {
         out->errors.emplace_back(
             "This container's processes are in its top cgroup, so the kubelet cannot create "
             "cgroups for pods. Move them with: mkdir /sys/fs/cgroup/init; for p in $(cat "
-            "/sys/fs/cgroup/cgroup.procs); do echo $p >/sys/fs/cgroup/init/cgroup.procs; done");
+            "/sys/fs/cgroup/cgroup.procs); do echo $p >/sys/fs/cgroup/init/cgroup.procs; "
+            "done 2>/dev/null");
 }
 
 }  // namespace
