@@ -34,7 +34,7 @@ def update_clone() -> None:
         r"(?m)^  - (\S+)=.*$", lambda row: row[0] if row[1] in PINNED else f"  - {row[1]}", packages.read_text()
     )
     packages.write_text(text.replace("spdlog=", "spdlog>="))
-    run("chown", "-R", USER, HOME)
+    run("chown", "-R", USER, HOME, timeout=1800)
 
 
 def run_tests(compiler: str) -> None:

@@ -86,10 +86,9 @@ class Guest:
 
     def run(self, command: str) -> tuple[int, list[str]]:
         """The exit code, and the lines of the output and the errors."""
-        self.port.sendall(
-            f'{{ {command}\n}} </dev/null >/run/out 2>&1; c=$?; cat /run/out; echo "@exit $c@"\n'.encode()
-        )
-        output, code = self._read_until(r"^(.*)@exit (\d+)@").groups()
+        report = 'c=$?; printf "@exit $c@"; cat /run/out; echo "@end $c@"'
+        self.port.sendall(f"{{ {command}\n}} </dev/null >/run/out 2>&1; {report}\n".encode())
+        code, output = self._read_until(r"@exit (\d+)@(.*)@end \d+@").groups()
         print(*(f"# {line}" for line in [f"{self.name}# {command}", *output.splitlines()]), sep="\n", flush=True)
         self.printed += output
         return int(code), output.splitlines()
