@@ -42,9 +42,7 @@ base::Awaitable<void> LineageWatch::stop() {
 
 base::Awaitable<void> LineageWatch::load() {
     // The epochs are as old as the data, so a member that has the keyring has them too.
-    etcdserverpb::RangeRequest request;
-    request.set_key(std::string(hosts::kKeyringKey));
-    request.set_range_end(std::string(kLineageKey) + '\0');
+    auto request = hosts::range_of(hosts::kKeyringKey, std::string(kLineageKey) + '\0');
     request.set_serializable(true);
     const auto found = co_await store_->range(request);
     if (!found || found->kvs().empty() || found->kvs(0).key() != hosts::kKeyringKey || is_replaced_)

@@ -160,10 +160,8 @@ class Agent final : public NodeAgent {
 
     base::Awaitable<void> follow() {
         kvstore::Client* store = node_.options.store.get();
-        etcdserverpb::RangeRequest keyring, with_lock;
-        keyring.set_key(std::string(hosts::kKeyringKey));
-        with_lock.set_key(keyring.key());
-        with_lock.set_range_end(std::string(kLockKey) + '\0');
+        const auto keyring = hosts::range_of(hosts::kKeyringKey);
+        const auto with_lock = hosts::range_of(hosts::kKeyringKey, std::string(kLockKey) + '\0');
         // Doubles while there is more to do, so that a start is fast and a long wait is cheap.
         for (base::Retry poll({.first = base::Millis(10)}); !tasks_.stopping();) {
             const base::Millis pause =

@@ -1,6 +1,7 @@
 #pragma once
 // Waiting for datastore keys to change, without polling. On the loop of the client.
 
+#include "hosts/coordination/requests.h"
 #include "kvstore/client.h"
 
 namespace hosts {

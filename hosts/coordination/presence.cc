@@ -44,10 +44,7 @@ base::Awaitable<void> Presence::run() {
 }
 
 base::Task<void> Presence::reconcile() {
-    pb::RangeRequest all;
-    all.set_key(kPresencePrefix);
-    all.set_range_end(kPresencePrefix);
-    ++all.mutable_range_end()->back();
+    pb::RangeRequest all = range_below(kPresencePrefix);
     all.set_serializable(true);
     CO_TRY(const auto found, co_await store_->range(all));
     const auto own = std::ranges::count(found.kvs(), kPresencePrefix + identity_,
@@ -73,9 +70,7 @@ base::Task<void> Presence::remove_predecessors(pb::RangeResponse all) {
     const std::string own = kPresencePrefix + identity_;
     for (const auto& kv : all.kvs()) {
         if (kv.key() == own || base::candidate_name(kv.key()) != base::candidate_name(own)) continue;
-        pb::DeleteRangeRequest request;
-        request.set_key(kv.key());
-        CO_TRY_VOID(co_await store_->delete_range(std::move(request)));
+        CO_TRY_VOID(co_await store_->delete_range(deletion_of(kv.key())));
     }
     co_return base::Status();
 }
@@ -90,16 +85,11 @@ void Presence::lengthen() {
 base::Task<void> Presence::appear(std::chrono::seconds ttl) {
     CO_TRY(const auto status, co_await store_->status());
     if (kvstore::is_drained(status)) co_return base::unavailable(kvstore::kDrained);
-    pb::LeaseGrantRequest grant;
-    grant.set_ttl(ttl.count());
-    CO_TRY(const auto granted, co_await store_->lease_grant(std::move(grant)));
+    CO_TRY(const auto granted, co_await store_->lease_grant(lease_of(ttl.count())));
     // The put may take longer than the TTL.
     next_lease_ = granted.id();
     renew_every(base::Millis(lease_ == 0 ? ttl : std::min(ttl, lease_ttl_)) / kRenewalsPerTtl);
-    pb::PutRequest put;
-    put.set_key(kPresencePrefix + identity_);
-    put.set_lease(granted.id());
-    const auto done = co_await store_->put(std::move(put));
+    const auto done = co_await store_->put(put_of(kPresencePrefix + identity_, "", granted.id()));
     next_lease_ = 0;
     if (!done && done.error().code == base::Code::kNotFound) lengthen();
     if (!done) co_return done.error();
@@ -131,8 +121,7 @@ base::Awaitable<void> Presence::renew(std::int64_t lease) {
 
 base::Task<bool> Presence::is_gone(std::shared_ptr<kvstore::Client> store, std::string identity,
                                    base::Millis wait) {
-    pb::RangeRequest request;
-    request.set_key(kPresencePrefix + identity);
+    pb::RangeRequest request = range_of(kPresencePrefix + identity);
     request.set_count_only(true);
     request.set_serializable(true);
     for (const auto until = base::steady_now() + wait;;) {
@@ -145,8 +134,7 @@ base::Task<bool> Presence::is_gone(std::shared_ptr<kvstore::Client> store, std::
     // A running member is back after a grant and a put. Writes that change nothing take as long,
     // however slow the disks and links are. They also prove that this member could take over.
     constexpr int kWrites = 3;
-    pb::DeleteRangeRequest nothing;
-    nothing.set_key(kPresencePrefix);
+    const pb::DeleteRangeRequest nothing = deletion_of(kPresencePrefix);
     for (int i = 0; i < kWrites; ++i) {
         CO_TRY_VOID(co_await store->delete_range(nothing));
         CO_TRY(const auto found, co_await store->range(request));

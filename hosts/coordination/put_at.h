@@ -4,6 +4,7 @@
 #include <cstdint>
 #include <string>
 
+#include "hosts/coordination/requests.h"
 #include "kvstore/compare.h"
 
 namespace hosts {

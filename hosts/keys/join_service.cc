@@ -130,9 +130,7 @@ base::Task<void> JoinService::use_token(JoinRequest request) {
     CO_TRY(const std::string id, token_id(request.token));
     const std::string key = std::string(kTokenPrefix) + id;
     for (int attempt = 0; attempt < kAttempts; ++attempt) {
-        pb::RangeRequest range;
-        range.set_key(key);
-        CO_TRY(const auto found, co_await store_->range(std::move(range)));
+        CO_TRY(const auto found, co_await store_->range(range_of(key)));
         if (found.kvs_size() == 0)
             co_return base::Error(base::Code::kPermissionDenied,
                                   "the join token is unknown or has expired; run coxctl token "

@@ -40,11 +40,9 @@ base::Result<Response> call_kv(const SecretsCluster& cluster, const Request& req
     return response;
 }
 
-base::Result<pb::RangeResponse> read_range(const SecretsCluster& cluster, std::string key,
+base::Result<pb::RangeResponse> read_range(const SecretsCluster& cluster, std::string_view key,
                                            std::string end = {}, bool keys_only = false) {
-    pb::RangeRequest request;
-    request.set_key(std::move(key));
-    request.set_range_end(std::move(end));
+    pb::RangeRequest request = hosts::range_of(key, std::move(end));
     request.set_keys_only(keys_only);
     request.set_limit(keys_only ? kKeysPerPage : std::int64_t{kSecretsPerPage});
     return call_kv(cluster, request);
@@ -105,7 +103,7 @@ class SecretRotation {
     hosts::SecretKeys& keys() { return keyring_.secrets; }
 
     base::Status load_keyring() {
-        TRY(const auto found, read_range(cluster_, std::string(hosts::kKeyringKey)));
+        TRY(const auto found, read_range(cluster_, hosts::kKeyringKey));
         if (found.kvs().empty())
             return base::not_found("the datastore has no keyring yet; try again in a few seconds");
         TRY(keyring_, hosts::open_stored_keyring(found.kvs(0).value(), cluster_.cluster_key));
@@ -144,7 +142,7 @@ class SecretRotation {
     }
 
     base::Status compact_history() {
-        TRY(const auto now, read_range(cluster_, std::string(hosts::kKeyringKey)));
+        TRY(const auto now, read_range(cluster_, hosts::kKeyringKey));
         pb::CompactionRequest request;
         request.set_revision(now.header().revision());
         const auto done = call_kv(cluster_, request);

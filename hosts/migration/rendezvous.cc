@@ -63,15 +63,10 @@ base::Result<Rendezvous::Places> Rendezvous::decision() const {
 }
 
 base::Status Rendezvous::announce(const Place& own, bool is_ready) const {
-    pb::LeaseGrantRequest grant;
-    grant.set_ttl(kAnnouncementSeconds);
-    TRY(const auto lease, member_.call(grant));
-    pb::PutRequest put;
-    put.set_key(prefix_ + id_ + "/");
-    put.set_value(fmt::format("{} {} {} {} {}\n", is_ready ? "ready" : "present", id_, own.name,
-                              own.peer_url, own.client_url));
-    put.set_lease(lease.id());
-    TRY_VOID(member_.call(put));
+    TRY(const auto lease, member_.call(hosts::lease_of(kAnnouncementSeconds)));
+    const std::string line = fmt::format("{} {} {} {} {}\n", is_ready ? "ready" : "present", id_,
+                                         own.name, own.peer_url, own.client_url);
+    TRY_VOID(member_.call(hosts::put_of(prefix_ + id_ + "/", line, lease.id())));
     return {};
 }
 

@@ -32,10 +32,8 @@ base::Result<std::unique_ptr<ClusterLock>> ClusterLock::acquire(const MasterHost
                                                                 const Target* members) {
     TRY(Target store, members != nullptr ? *members : voters_target(host, base::Millis(5000)));
     // The TTL is three call timeouts, and those follow the time of one write.
-    pb::LeaseGrantRequest sample;
-    sample.set_ttl(1);
     const auto began = std::chrono::steady_clock::now();
-    const auto wrote = store.call(sample);
+    const auto wrote = store.call(hosts::lease_of(1));
     if (!wrote && kvstore::errors::is(wrote.error(), kvstore::errors::no_space()))
         return base::Error(
             base::Code::kResourceExhausted,
@@ -64,9 +62,8 @@ ClusterLock::~ClusterLock() {
 
 // Moves the key to a new lease, if it is ours or free.
 base::Status ClusterLock::renew() const {
-    pb::LeaseGrantRequest grant;
-    grant.set_ttl(std::chrono::ceil<std::chrono::seconds>(3 * store_.timeout).count());
-    TRY(const auto lease, store_.call(grant));
+    const auto ttl = std::chrono::ceil<std::chrono::seconds>(3 * store_.timeout);
+    TRY(const auto lease, store_.call(hosts::lease_of(ttl.count())));
     pb::TxnRequest take = hosts::put_at(0, kLockKey, holder_), keep = if_held_by(holder_);
     take.mutable_success(0)->mutable_request_put()->set_lease(lease.id());
     take.add_failure()->mutable_request_range()->set_key(kLockKey);

@@ -102,14 +102,9 @@ base::Result<std::string> make_join_line(const MasterHost& host, int uses,
                                          std::chrono::seconds life, const char* command) {
     TRY(const Target store, host_target(host));
     const hosts::NewToken made = hosts::make_token(uses);
-    pb::LeaseGrantRequest lease;
-    lease.set_ttl(life.count());
-    TRY(const auto granted, store.call(lease));
-    pb::PutRequest put;
-    put.set_key(std::string(hosts::kTokenPrefix) + made.token.id);
-    put.set_value(encode(made.token));
-    put.set_lease(granted.id());
-    TRY_VOID(store.call(put));
+    TRY(const auto granted, store.call(hosts::lease_of(life.count())));
+    const std::string key = std::string(hosts::kTokenPrefix) + made.token.id;
+    TRY_VOID(store.call(hosts::put_of(key, encode(made.token), granted.id())));
     TRY(const std::string arguments, join_arguments(host, made.text, life));
     return fmt::format("coxctl {} {}", command, arguments);
 }
@@ -125,9 +120,7 @@ base::Result<std::string> join_arguments(const MasterHost& host, const std::stri
 base::Result<hosts::Keyring> stored_keyring(const MasterHost& host, std::vector<std::string> urls,
                                             base::Millis timeout) {
     TRY(const Target store, host_target(host, std::move(urls)));
-    pb::RangeRequest request;
-    request.set_key(std::string(hosts::kKeyringKey));
-    const auto found = store.within(timeout).call(request);
+    const auto found = store.within(timeout).call(hosts::range_of(hosts::kKeyringKey));
     if (!found)
         return found.error().with_context(
             "cannot read the specification, which needs a quorum (see coxctl doctor)");
@@ -143,9 +136,7 @@ base::Result<hosts::Keyring> change_keyring(
     TRY(const Target store, host_target(host));
     TRY(const std::string key, host.files().cluster_key());
     for (int attempt = 0; attempt < kAttempts; ++attempt) {
-        pb::RangeRequest range;
-        range.set_key(std::string(hosts::kKeyringKey));
-        TRY(const auto found, store.call(range));
+        TRY(const auto found, store.call(hosts::range_of(hosts::kKeyringKey)));
         if (found.kvs_size() == 0)
             return base::not_found("the datastore has no keyring yet; try again in a few seconds");
         TRY(hosts::Keyring keyring, hosts::open_keyring(found.kvs(0).value(), key));

@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <functional>
 
+#include "hosts/coordination/requests.h"
 #include "hosts/keys/join.h"
 #include "hosts/node/node_call.h"
 #include "hosts/system/retry.h"

@@ -64,9 +64,7 @@ base::Status remove_token(const MasterHost& host, const TokenRow& token) {
                           fmt::format("{}/{}{}", kSystemSecrets, kBootstrapPrefix, token.id)));
     } else {
         TRY(const Target store, host_target(host));
-        etcdserverpb::DeleteRangeRequest request;
-        request.set_key(std::string(hosts::kTokenPrefix) + token.id);
-        TRY_VOID(store.call(request));
+        TRY_VOID(store.call(hosts::deletion_of(std::string(hosts::kTokenPrefix) + token.id)));
     }
     say("deleted the token {}", token.id);
     return {};

@@ -32,9 +32,7 @@ constexpr std::int64_t kMargin = 100'000'000;
 // From now on, a member whose disk returns to the time before the restore stops.
 base::Status seal_restore(const MasterHost& host) {
     TRY(const Target store, host_target(host));
-    pb::RangeRequest read;
-    read.set_key(kLineageKey);
-    TRY(const auto found, store.call(read));
+    TRY(const auto found, store.call(hosts::range_of(kLineageKey)));
     TRY(Lineage lineage, Lineage::decode(found.kvs().empty() ? "" : found.kvs(0).value()));
     TRY(const std::string key, host.files().cluster_key());
     TRY_VOID(lineage.note_restore({.cluster = fmt::format("{:x}", found.header().cluster_id()),
@@ -44,10 +42,7 @@ base::Status seal_restore(const MasterHost& host) {
                                    .time = std::time(nullptr),
                                    .revision = found.header().revision() - kMargin / 2},
                                   key));
-    pb::PutRequest put;
-    put.set_key(kLineageKey);
-    put.set_value(json_of(lineage));
-    TRY_VOID(store.call(put));
+    TRY_VOID(store.call(hosts::put_of(kLineageKey, json_of(lineage))));
     return {};
 }
 

@@ -15,9 +15,7 @@ namespace {
 // Returns whether the key is new.
 base::Task<bool> create_expiring(kvstore::Client* store, std::string key,
                                  std::chrono::seconds ttl) {
-    pb::LeaseGrantRequest grant;
-    grant.set_ttl(ttl.count());
-    CO_TRY(const auto lease, co_await store->lease_grant(std::move(grant)));
+    CO_TRY(const auto lease, co_await store->lease_grant(hosts::lease_of(ttl.count())));
     pb::TxnRequest txn = hosts::put_at(0, key, "");
     txn.mutable_success(0)->mutable_request_put()->set_lease(lease.id());
     CO_TRY(const auto done, co_await store->txn(std::move(txn)));
@@ -53,9 +51,7 @@ base::Task<std::string> record_crash(kvstore::Client* store, RoleCrash crash) {
 
 base::Task<std::vector<std::string>> read_quarantine(kvstore::Client* store, std::string role) {
     const std::string prefix = kQuarantinePrefix + role;
-    pb::RangeRequest request;
-    request.set_key(prefix + "/");
-    request.set_range_end(prefix + "0");
+    pb::RangeRequest request = hosts::range_below(prefix + "/");
     request.set_limit(kMaxQuarantined);
     request.set_serializable(true);
     CO_TRY(const auto found, co_await store->range(std::move(request)));

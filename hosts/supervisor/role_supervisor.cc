@@ -115,10 +115,7 @@ struct RunningSupervisor final : RoleSupervisor {
             "coxswain_quarantined_objects",
             "Number of objects that the controllers or the scheduler skip after repeated crashes.",
             {{"role", s->role.name}});
-        etcdserverpb::RangeRequest keys;
-        keys.set_key(kQuarantinePrefix);
-        keys.set_range_end(kQuarantinePrefix);
-        ++keys.mutable_range_end()->back();
+        const auto keys = hosts::range_below(kQuarantinePrefix);
         while (!tasks.stopping()) {
             const auto status = co_await store->status();
             auto read = co_await read_quarantine(store.get(), s->role.name);

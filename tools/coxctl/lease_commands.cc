@@ -27,9 +27,7 @@ std::string lease_name(std::int64_t id) {
 }
 
 base::Status grant_lease(std::int64_t ttl) {
-    pb::LeaseGrantRequest request;
-    request.set_ttl(ttl);
-    TRY(const auto response, call(request));
+    TRY(const auto response, call(hosts::lease_of(ttl)));
     const std::string name = lease_name(response.id());
     return print_response(response, {{"id", name}, {"ttl", response.ttl()}},
                           fmt::format("lease {} granted with TTL({}s)\n", name, response.ttl()));

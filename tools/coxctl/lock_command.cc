@@ -53,10 +53,8 @@ class LockHolder {
 
     // Acquires the lock, and holds it until it is released or lost.
     base::Task<void> run() {
-        pb::LeaseGrantRequest grant;
-        grant.set_ttl(ttl_seconds_);
         const auto began = std::chrono::steady_clock::now();
-        CO_TRY(const auto lease, co_await call_within_timeout(grant));
+        CO_TRY(const auto lease, co_await call_within_timeout(hosts::lease_of(ttl_seconds_)));
         lease_ = lease.id();
         ttl_seconds_ = lease.ttl();
         expiry_ = began + std::chrono::seconds(ttl_seconds_);
@@ -134,9 +132,7 @@ class LockHolder {
         is_new->set_key(key);
         is_new->set_target(pb::Compare::CREATE);
         is_new->set_create_revision(0);
-        pb::PutRequest* put = txn.add_success()->mutable_request_put();
-        put->set_key(key);
-        put->set_lease(lease_);
+        *txn.add_success()->mutable_request_put() = hosts::put_of(key, "", lease_);
         txn.add_success()->mutable_request_range()->set_key(key);
         txn.add_failure()->mutable_request_range()->set_key(key);
         CO_TRY(const auto done, co_await connection_.call(txn, timeout_));
@@ -148,9 +144,7 @@ class LockHolder {
     // Takes the lock, or waits for a change of the key that precedes this holder's.
     base::Task<void> take_turn() {
         CO_TRY(pb::RangeResponse own, co_await enqueue());
-        pb::RangeRequest newest;
-        newest.set_key(prefix_);
-        newest.set_range_end(kvstore::schema::prefix_end(prefix_));
+        pb::RangeRequest newest = hosts::range_below(prefix_);
         newest.set_max_create_revision(own.kvs(0).create_revision());
         newest.set_sort_target(pb::RangeRequest::CREATE);
         newest.set_sort_order(pb::RangeRequest::DESCEND);

@@ -77,9 +77,7 @@ base::Awaitable<void> serve_backends(const Config* config, StoreRole* member,
             net::Response::of(403, "a valid client certificate of the group " +
                                        std::string(kBalancerGroup) + " is required"));
     // After a linearizable read, this member's list is current.
-    etcdserverpb::RangeRequest request;
-    request.set_key(kBackendsPath);
-    if (const auto read = co_await store->range(std::move(request)); !read)
+    if (const auto read = co_await store->range(hosts::range_of(kBackendsPath)); !read)
         co_return exchange->respond(net::Response::of(503, read.error().message));
     const auto list = co_await member->members();
     const auto api = net::Endpoint::parse(config->api.listen_api).value();

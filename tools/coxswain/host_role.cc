@@ -64,8 +64,7 @@ base::Awaitable<void> confirm_keyring(std::shared_ptr<kvstore::Client> store,
                                       hosts::KeeperOptions options, base::TaskGroup* tasks,
                                       std::atomic<bool>* has_caught_up) {
     while (!tasks->stopping()) {
-        etcdserverpb::RangeRequest request;
-        request.set_key(std::string(hosts::kKeyringKey));
+        auto request = hosts::range_of(hosts::kKeyringKey);
         request.set_keys_only(*has_caught_up);
         const auto found = co_await store->range(std::move(request));
         if (tasks->stopping()) co_return;

@@ -146,8 +146,7 @@ class Run {
 
     std::pair<const char*, std::string> next_request(std::int64_t operations) {
         if (plan_.workload == Workload::kGet) {
-            pb::RangeRequest get;
-            get.set_key(key_of(std::int64_t(random_.below(plan_.written->keys))));
+            auto get = hosts::range_of(key_of(std::int64_t(random_.below(plan_.written->keys))));
             get.set_serializable(options_.is_serializable);
             return {Rpc<pb::RangeRequest>::kPath, get.SerializeAsString()};
         }
@@ -190,8 +189,7 @@ class Run {
     // The handshake is not part of the measurement. A linearizable read also makes sure that the
     // member has all keys, and none of them arrives as an event.
     base::Awaitable<void> connect(net::GrpcChannel* channel, std::size_t watches) {
-        pb::RangeRequest get;
-        get.set_key(plan_.prefix);
+        const auto get = hosts::range_of(plan_.prefix);
         const auto response =
             co_await channel->call(Rpc<pb::RangeRequest>::kPath, get.SerializeAsString(),
                                    target_.timeout, target_.metadata());
@@ -313,12 +311,8 @@ base::Status Load::remove_keys() {
         return slice == slices ? kvstore::schema::prefix_end(prefix_)
                                : fmt::format("{}{:08x}", prefix_, (slice << 32) / slices);
     };
-    for (std::int64_t slice = 0; slice < slices; ++slice) {
-        pb::DeleteRangeRequest request;
-        request.set_key(bound(slice));
-        request.set_range_end(bound(slice + 1));
-        TRY_VOID(target_.call(request));
-    }
+    for (std::int64_t slice = 0; slice < slices; ++slice)
+        TRY_VOID(target_.call(hosts::deletion_of(bound(slice), bound(slice + 1))));
     if (written_.has_unanswered_put)
         return base::unavailable("a put without a response may still be applied");
     return {};
