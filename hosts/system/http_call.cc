@@ -4,16 +4,6 @@
 
 namespace tools {
 
-namespace {
-
-base::Task<net::Response> call_task(base::Loop* loop, net::ClientOptions options,
-                                    net::Request request, base::Millis timeout) {
-    net::HttpClient client(*loop, std::move(options));
-    co_return co_await client.send(std::move(request), timeout);
-}
-
-}  // namespace
-
 base::Result<net::Response> http_call(const std::string& url, std::optional<net::ClientTls> tls,
                                       base::Millis timeout, std::string body,
                                       const std::string& method,
@@ -37,8 +27,9 @@ base::Result<net::Response> http_call(const std::string& url, std::optional<net:
         request.body = net::share(std::move(body));
     }
     if (!method.empty()) request.method = method == "APPLY" ? "PATCH" : method;
-    return base::run_blocking<net::Response>([&](base::Loop& loop) {
-        return call_task(&loop, std::move(options), std::move(request), timeout);
+    return base::run_blocking<net::Response>([&](base::Loop& loop) -> base::Task<net::Response> {
+        net::HttpClient client(loop, std::move(options));
+        co_return co_await client.send(std::move(request), timeout);
     });
 }
 

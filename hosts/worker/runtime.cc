@@ -14,16 +14,12 @@ namespace tools {
 
 namespace {
 
-base::Task<std::string> runtime_call(base::Loop* loop, std::string socket, std::string method,
-                                     std::string request, base::Millis timeout) {
-    net::GrpcChannel channel(*loop, {.endpoints = {{"unix:" + socket, 0}}});
-    co_return co_await channel.call("/runtime.v1.RuntimeService/" + method, request, timeout);
-}
-
-base::Result<std::string> call_runtime(const std::string& socket, const char* method,
+base::Result<std::string> call_runtime(const std::string& socket, const std::string& method,
                                        const std::string& request, base::Millis timeout) {
-    auto out = base::run_blocking<std::string>(
-        [&](base::Loop& loop) { return runtime_call(&loop, socket, method, request, timeout); });
+    auto out = base::run_blocking<std::string>([&](base::Loop& loop) -> base::Task<std::string> {
+        net::GrpcChannel channel(loop, {.endpoints = {{"unix:" + socket, 0}}});
+        co_return co_await channel.call("/runtime.v1.RuntimeService/" + method, request, timeout);
+    });
     if (!out) return out.error().with_context("the container runtime at " + socket);
     return out;
 }

@@ -181,11 +181,6 @@ class LockHolder {
     base::Status outcome_;
 };
 
-base::Task<void> hold_lock(base::Loop* loop, Target store, LockFlags flags, LockState* state) {
-    LockHolder holder(*loop, store, flags, state);
-    co_return co_await holder.run();
-}
-
 // The thread blocks all signals, so that they reach the main thread.
 std::future<base::Status> start_holder(const Target& store, const LockFlags& flags,
                                        LockState* state) {
@@ -195,8 +190,10 @@ std::future<base::Status> start_holder(const Target& store, const LockFlags& fla
     ::pthread_sigmask(SIG_BLOCK, &all, &before);
     const absl::Cleanup unblock = [&] { ::pthread_sigmask(SIG_SETMASK, &before, nullptr); };
     return std::async(std::launch::async, [store, flags, state] {
-        return base::run_blocking<void>(
-            [&](base::Loop& loop) { return hold_lock(&loop, store, flags, state); });
+        return base::run_blocking<void>([&](base::Loop& loop) -> base::Task<void> {
+            LockHolder holder(loop, store, flags, state);
+            co_return co_await holder.run();
+        });
     });
 }
 

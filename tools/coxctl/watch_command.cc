@@ -195,13 +195,6 @@ class InteractiveWatches {
     base::Status outcome_;
 };
 
-base::Task<void> watch_keys(base::Loop* loop, Target store, KeyWatch watch, bool is_interactive) {
-    StoreConnection connection(*loop, std::move(store));
-    if (!is_interactive) co_return co_await follow_watch(&connection, &watch);
-    InteractiveWatches watches(*loop, &connection);
-    co_return co_await watches.run();
-}
-
 }  // namespace
 
 void add_watch_command(CLI::App& app) {
@@ -212,8 +205,13 @@ void add_watch_command(CLI::App& app) {
             !watch.range.is_from_key)
             return base::invalid_argument("key is required; --prefix alone watches all keys");
         TRY(const Target store, target());
-        return base::run_blocking<void>(
-            [&](base::Loop& loop) { return watch_keys(&loop, store, watch, is_interactive); });
+        return base::run_blocking<void>([&](base::Loop& loop) -> base::Task<void> {
+            StoreConnection connection(loop, store);
+            KeyWatch own = watch;  // its stream must end before the loop does
+            if (!is_interactive) co_return co_await follow_watch(&connection, &own);
+            InteractiveWatches watches(loop, &connection);
+            co_return co_await watches.run();
+        });
     };
     auto* command = etcdctl_command(app, "watch",
                                     "Print changes to keys as they happen. The watch resumes on "

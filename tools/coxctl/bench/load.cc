@@ -278,11 +278,6 @@ std::int64_t most_timed_puts(const Target& target, int value_bytes) {
     return std::min(left / 4, std::int64_t{256} << 20) / (value_bytes + kBytesPerKey);
 }
 
-base::Task<Measurement> measure_on(base::Loop* loop, Run::Plan plan) {
-    Run run(*loop, std::move(plan));
-    co_return co_await run.measure();
-}
-
 }  // namespace
 
 Load::Load(Target target)
@@ -295,9 +290,9 @@ base::Result<Measurement> Load::measure(Workload workload, int clients, const Op
     // An earlier token may have expired.
     if (!target_.user.empty()) TRY_VOID(target_.sign_in());
     const std::int64_t most_puts = most_timed_puts(target_, options.value_bytes);
-    return base::run_blocking<Measurement>([&](base::Loop& loop) {
-        return measure_on(&loop,
-                          {&target_, &options, prefix_, &written_, most_puts, workload, clients});
+    return base::run_blocking<Measurement>([&](base::Loop& loop) -> base::Task<Measurement> {
+        Run run(loop, {&target_, &options, prefix_, &written_, most_puts, workload, clients});
+        co_return co_await run.measure();
     });
 }
 

@@ -77,17 +77,14 @@ class Session {
     bool quits_ = false;
 };
 
-base::Task<void> run_session(base::Loop* loop, api::Kubeconfig kubeconfig, Options options) {
-    Session session(*loop, std::move(kubeconfig), std::move(options));
-    co_return co_await session.run();
-}
-
 }  // namespace
 
 base::Status run(const Options& options) {
     TRY(const api::Kubeconfig kubeconfig, api::read_kubeconfig(options.kubeconfig));
-    return base::run_blocking<void>(
-        [&](base::Loop& loop) { return run_session(&loop, kubeconfig, options); });
+    return base::run_blocking<void>([&](base::Loop& loop) -> base::Task<void> {
+        Session session(loop, kubeconfig, options);
+        co_return co_await session.run();
+    });
 }
 
 }  // namespace top
