@@ -42,7 +42,7 @@ struct WantedCertificate {
 
 std::vector<WantedCertificate> wanted_certificates(const HostFiles& files, const Keyring& keyring,
                                                    net::CertificateSpec server) {
-    net::CertificateSpec client = kubelet_client_spec(server.validity);
+    net::CertificateSpec client = client_spec(kKubeletClientUser, server.validity);
     const Authorities* for_kubelets = keyring.is_adopted ? &keyring.users : &keyring.masters;
     std::vector<WantedCertificate> out{{files.master(), &keyring.masters, server},
                                        {files.kubelet_client(), for_kubelets, client}};
@@ -77,11 +77,9 @@ bool is_kubeconfig_revoked(const Keyring& keyring, std::string_view text) {
 
 net::CertificateSpec master_spec(const Keyring& keyring, const HostIdentity& host,
                                  const Lifetimes& lifetimes) {
-    net::CertificateSpec spec;
-    spec.common_name = "system:coxswain:" + host.name;
-    spec.organizations = {"system:masters"};
-    spec.server = spec.client = true;
-    spec.validity = lifetimes.certificate;
+    auto spec =
+        client_spec("system:coxswain:" + host.name, lifetimes.certificate, {"system:masters"});
+    spec.server = true;
     // By these names pods find the API.
     spec.dns_names = {"localhost", "kubernetes", "kubernetes.default", "kubernetes.default.svc",
                       "kubernetes.default.svc.cluster.local"};
@@ -95,12 +93,12 @@ net::CertificateSpec master_spec(const Keyring& keyring, const HostIdentity& hos
     return spec;
 }
 
-net::CertificateSpec kubelet_client_spec(std::chrono::seconds validity) {
-    net::CertificateSpec spec;
-    spec.common_name = kKubeletClientUser;
-    spec.client = true;
-    spec.validity = validity;
-    return spec;
+net::CertificateSpec client_spec(std::string user, std::chrono::seconds validity,
+                                 std::vector<std::string> groups) {
+    return {.common_name = std::move(user),
+            .organizations = std::move(groups),
+            .client = true,
+            .validity = validity};
 }
 
 std::string api_url(const Keyring& keyring, const std::string& own) {
@@ -244,11 +242,7 @@ base::Result<std::vector<std::string>> HostFiles::refresh(Keyring keyring, const
     TRY_VOID(write(revoked(), keyring.revoked.encode(), kSecret));
     if (is_current && clock) return written;
     if (!may_use_clock()) return clock.error();
-    net::CertificateSpec admin;
-    admin.common_name = kAdminUser;
-    admin.organizations = {keyring.admin_group};
-    admin.client = true;
-    admin.validity = lifetimes.certificate;
+    const auto admin = client_spec(kAdminUser, lifetimes.certificate, {keyring.admin_group});
     TRY(const net::KeyPair user, issue(keyring.users, admin));
     TRY_VOID(write(kubeconfig(), hosts::kubeconfig(host.api_url, believed(keyring.api_cas()), user),
                    kSecret));

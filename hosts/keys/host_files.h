@@ -94,7 +94,9 @@ base::Result<std::string> decode_cluster_key(std::string text);
 // What a master's certificate says.
 net::CertificateSpec master_spec(const Keyring& keyring, const HostIdentity& host,
                                  const Lifetimes& lifetimes);
-net::CertificateSpec kubelet_client_spec(std::chrono::seconds validity);
+// What the client certificate of `user` says.
+net::CertificateSpec client_spec(std::string user, std::chrono::seconds validity,
+                                 std::vector<std::string> groups = {});
 // Where users find the API: the first of the keyring's names, else `own`.
 std::string api_url(const Keyring& keyring, const std::string& own);
 

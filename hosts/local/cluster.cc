@@ -203,32 +203,25 @@ std::vector<std::string> Cluster::initial_cluster() const {
     return out;
 }
 
+base::Status Cluster::issue(const net::KeyPair& ca, const net::CertificateSpec& spec,
+                            const std::string& name) const {
+    TRY(const net::KeyPair pair, net::issue_certificate(ca, spec));
+    return net::write_key_pair(pair, pki(name));
+}
+
 base::Status Cluster::make_certificates() const {
     TRY(const net::KeyPair ca, net::make_ca("coxswain-ca"));
     TRY_VOID(net::write_key_pair(ca, pki("ca")));
-    net::CertificateSpec admin;
-    admin.common_name = "kubernetes-admin";
-    admin.organizations = {"system:masters"};
-    admin.client = true;
-    admin.validity = std::chrono::hours(24 * 365 * 10);
-    TRY(const net::KeyPair admin_pair, net::issue_certificate(ca, admin));
-    TRY_VOID(net::write_key_pair(admin_pair, pki("admin")));
+    const hosts::Lifetimes lifetimes{.certificate = std::chrono::hours(24 * 365 * 10)};
+    const auto admin =
+        hosts::client_spec(hosts::kAdminUser, lifetimes.certificate, {"system:masters"});
+    TRY_VOID(issue(ca, admin, "admin"));
     // The store trusts nobody whom the API's users' authority signed.
     TRY(const net::KeyPair users_ca, net::make_ca("coxswain-users-ca"));
     TRY_VOID(net::write_key_pair(users_ca, pki("users-ca")));
-    TRY(const net::KeyPair user_pair, net::issue_certificate(users_ca, admin));
-    TRY_VOID(net::write_key_pair(user_pair, pki("kubernetes-admin")));
+    TRY_VOID(issue(users_ca, admin, "kubernetes-admin"));
     for (const auto& m : members_) {
-        net::CertificateSpec spec = admin;
-        spec.common_name = "system:coxswain:" + m.name;
-        spec.server = true;
-        spec.dns_names = {"localhost",
-                          "kubernetes",
-                          "kubernetes.default",
-                          "kubernetes.default.svc",
-                          "kubernetes.default.svc.cluster.local",
-                          m.name};
-        spec.ip_addresses = {kHost, "::1", "10.96.0.1"};
+        net::CertificateSpec spec = hosts::master_spec({}, {m.name}, lifetimes);
         if (&m != members_.data())
             spec.ip_addresses.push_back(component_address(std::size_t(&m - members_.data())));
         // For the standbys, if there is no second member.
@@ -236,8 +229,7 @@ base::Status Cluster::make_certificates() const {
             spec.ip_addresses.push_back(component_address(1));
         for (const std::string& name : options_.api_names)
             (hosts::canonical_ip(name).empty() ? spec.dns_names : spec.ip_addresses).push_back(name);
-        TRY(const net::KeyPair pair, net::issue_certificate(ca, spec));
-        TRY_VOID(net::write_key_pair(pair, pki(m.name)));
+        TRY_VOID(issue(ca, spec, m.name));
     }
     return make_process_certificates();
 }
@@ -245,9 +237,8 @@ base::Status Cluster::make_certificates() const {
 base::Status Cluster::make_kubelet_client() const {
     if (net::read_key_pair(pki("kubelet-client"))) return {};
     TRY(const net::KeyPair ca, net::read_key_pair(pki("ca")));
-    TRY(const net::KeyPair pair,
-        net::issue_certificate(ca, hosts::kubelet_client_spec(hosts::Lifetimes().authority)));
-    return net::write_key_pair(pair, pki("kubelet-client"));
+    const auto spec = hosts::client_spec(hosts::kKubeletClientUser, hosts::Lifetimes().authority);
+    return issue(ca, spec, "kubelet-client");
 }
 
 std::string Cluster::token() const {

@@ -25,6 +25,7 @@
 #include "hosts/node/host_api.h"
 #include "hosts/system/daemon.h"
 #include "kvstore/admin/store_call.h"
+#include "net/pki.h"
 
 namespace tools {
 
@@ -94,7 +95,6 @@ class Cluster {
     const std::string& directory() const { return options_.directory; }  // absolute
     bool insecure() const { return options_.insecure; }
     bool has_haproxy() const { return options_.haproxy; }
-    int hollow_nodes() const { return options_.hollow_nodes; }
     // Where users go: the load balancer, or the first member.
     std::string api_url() const;
     std::string member_url(const ClusterMember& member,
@@ -173,6 +173,9 @@ class Cluster {
     // existing file keeps its other lines, and a new one gets `rest`.
     base::Status write_config(const std::string& what, const std::string& placement,
                               const std::string& rest) const;
+    // Writes NAME.crt and NAME.key into pki/.
+    base::Status issue(const net::KeyPair& ca, const net::CertificateSpec& spec,
+                       const std::string& name) const;
     base::Status make_certificates() const;
     // Unless it is there.
     base::Status make_kubelet_client() const;

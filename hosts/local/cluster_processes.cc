@@ -50,12 +50,8 @@ base::Status Cluster::make_process_certificates() const {
     TRY(const net::KeyPair ca, net::read_key_pair(pki("users-ca")));
     for (const ClusterProcess& process : processes()) {
         if (process.lease.empty()) continue;
-        net::CertificateSpec spec;
-        spec.common_name = "system:" + process.lease;
-        spec.client = true;
-        spec.validity = std::chrono::years(10);
-        TRY(const net::KeyPair pair, net::issue_certificate(ca, spec));
-        TRY_VOID(net::write_key_pair(pair, pki(process.name)));
+        const auto spec = hosts::client_spec("system:" + process.lease, std::chrono::years(10));
+        TRY_VOID(issue(ca, spec, process.name));
     }
     return {};
 }

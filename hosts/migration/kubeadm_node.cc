@@ -278,11 +278,8 @@ base::Result<ApiEndpoint> KubeadmNode::api() const {
         return ApiEndpoint{"https://" + own.to_string(),
                            admin.client.tls.value_or(net::ClientTls())};
     }
-    net::CertificateSpec spec;
-    spec.common_name = "coxctl-migrate";
-    spec.organizations = {"system:masters"};
-    spec.client = true;
-    spec.validity = std::chrono::minutes(5);
+    const auto spec =
+        hosts::client_spec("coxctl-migrate", std::chrono::minutes(5), {"system:masters"});
     TRY(const net::KeyPair pair, hosts::issue(keyring.users, spec));
     net::ClientTls tls;
     tls.ca.pem = hosts::believed(keyring.users);

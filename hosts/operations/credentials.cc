@@ -74,12 +74,8 @@ base::Result<net::CertificateSpec> user_certificate_spec(const KubeconfigRequest
     TRY_VOID(check_storable_path("--user", request.user));
     for (const auto& group : request.groups)
         TRY_VOID(check_storable_path("--group", group));
-    net::CertificateSpec spec;
-    spec.common_name = request.user;
-    spec.organizations = request.groups;
-    spec.client = true;
-    TRY(spec.validity, parse_ttl(request.ttl));
-    return spec;
+    TRY(const std::chrono::seconds ttl, parse_ttl(request.ttl));
+    return hosts::client_spec(request.user, ttl, request.groups);
 }
 
 base::Status print_user_kubeconfig(const std::string& server, std::string_view serving_ca,

@@ -270,11 +270,9 @@ base::Result<hosts::Clock::time_point> add_kubeconfig(const MasterHost& host,
         if (!endpoint) return endpoint.error().with_context("--server");
         url = https_url(endpoint->host, endpoint->port);
     }
-    net::CertificateSpec spec;
-    spec.common_name =
+    const char* user =
         directory->role == "scheduler" ? "system:kube-scheduler" : "system:kube-controller-manager";
-    spec.client = true;
-    spec.validity = host.lifetimes().certificate;
+    const auto spec = hosts::client_spec(user, host.lifetimes().certificate);
     TRY(const net::KeyPair pair, hosts::issue(keyring.users, spec));
     directory->config["kubeconfig"] = {directory->add(
         "kubeconfig", hosts::kubeconfig(url, hosts::believed(keyring.api_cas()), pair))};
