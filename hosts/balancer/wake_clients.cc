@@ -15,6 +15,7 @@
 #include <thread>
 
 #include "hosts/system/own_address.h"
+#include "hosts/system/text.h"
 
 namespace tools {
 
@@ -105,10 +106,7 @@ base::Status send_from(const ClientConnection& connection) {
 
 std::vector<ClientConnection> others_connections(std::string_view table) {
     std::vector<ClientConnection> out;
-    while (!table.empty()) {
-        const auto newline = table.find('\n');
-        const std::string_view line = table.substr(0, newline);
-        table = newline == table.npos ? std::string_view() : table.substr(newline + 1);
+    for (const std::string_view line : lines_of(table)) {
         constexpr std::string_view kKey = "key=";
         const auto key = line.find(kKey);
         if (key == line.npos || line.find(" use=0 ") == line.npos) continue;

@@ -169,9 +169,8 @@ base::Result<Kubelets> ApiProber::kubelets() const {
             if (out.ready.empty() || out.ready.back() != name) continue;
             out.cordoned += int(value_at(node, "/spec/unschedulable") == true);
             out.own += object_at(node, "/metadata/labels").count(api::kWorkerLabel);
-            std::istringstream lines(
-                string_at(node, std::string("/metadata/annotations/") + api::kWorkerProblems));
-            for (std::string line; std::getline(lines, line);) {
+            const auto problems = std::string("/metadata/annotations/") + api::kWorkerProblems;
+            for (std::string& line : lines_of(string_at(node, problems))) {
                 std::erase_if(line, [](unsigned char c) { return c < ' '; });
                 out.problems[line].push_back(name);
             }

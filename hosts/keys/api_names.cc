@@ -8,6 +8,8 @@
 #include <cctype>
 #include <vector>
 
+#include "hosts/system/text.h"
+
 namespace hosts {
 namespace {
 
@@ -18,14 +20,6 @@ bool is_dns_label(const std::string& label) {
         return c < 0x80 && (std::isalnum(c) != 0 || c == '-' || c == '_');
     };
     return !label.empty() && label.size() <= 63 && std::ranges::all_of(label, is_allowed);
-}
-
-// Shows what a terminal would hide, such as a no-break space.
-std::string with_visible_bytes(std::string_view text) {
-    std::string out;
-    for (const unsigned char c : text)
-        out += c < 0x20 || c >= 0x7F ? fmt::format("\\x{:02x}", c) : std::string(1, char(c));
-    return out;
 }
 
 }  // namespace
@@ -45,7 +39,7 @@ base::Status check_host(std::string_view host) {
     if (labels.size() > 1 && labels.back().empty()) labels.pop_back();  // an absolute name
     if (host.size() <= 253 && std::ranges::all_of(labels, is_dns_label)) return {};
     return base::invalid_argument(
-        fmt::format("\"{}\" is not an IP address or a DNS name", with_visible_bytes(host)));
+        fmt::format("\"{}\" is not an IP address or a DNS name", tools::printable_ascii(host)));
 }
 
 base::Result<net::Endpoint> parse_api_name(std::string_view name) {
@@ -55,7 +49,7 @@ base::Result<net::Endpoint> parse_api_name(std::string_view name) {
         const auto parsed = net::Endpoint::parse(name, &secure);
         if (!parsed || !secure || parsed->port == 0)
             return base::invalid_argument(fmt::format(
-                "\"{}\" is not HOST, HOST:PORT or an https URL", with_visible_bytes(name)));
+                "\"{}\" is not HOST, HOST:PORT or an https URL", tools::printable_ascii(name)));
         out = *parsed;
     }
     TRY_VOID(check_host(std::string_view(out.host).substr(out.host.starts_with("*.") ? 2 : 0)));

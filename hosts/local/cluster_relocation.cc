@@ -47,8 +47,7 @@ base::Status Cluster::write_config(const std::string& what, const std::string& p
     const std::string file = path(what, "config.yaml");
     if (!has_moved()) return base::write_file_atomic(file, placement + rest);
     TRY(std::string kept, base::read_file(file));
-    std::istringstream lines(placement);
-    for (std::string line; std::getline(lines, line);)
+    for (const std::string& line : lines_of(placement))
         kept = without_key(kept, line.substr(0, line.find(':')));
     boost::replace_all(kept, quoted_prefix(origin_), quoted_prefix(options_.directory));
     boost::replace_all(kept, " " + origin_ + "/", " " + options_.directory + "/");

@@ -209,9 +209,8 @@ class Rehearsal {
 base::Status rehearse_migration(MigratingNode* node, std::vector<std::string>* warnings) {
     TRY(const auto status, node->session->call(etcdserverpb::StatusRequest()));
     // Not /tmp, which may be in memory.
-    const char* parent = std::getenv("TMPDIR");
     TRY(const TemporaryDirectory directory,
-        make_temporary_directory(parent != nullptr ? parent : "/var/tmp"));
+        make_temporary_directory(variable("TMPDIR", "/var/tmp")));
     TRY_VOID(check_disk_space(*directory, status.dbsize()));
     say("rehearsing on a copy of the data in {}", *directory);
     return Rehearsal(node, warnings, *directory).run();

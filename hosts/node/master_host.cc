@@ -301,14 +301,11 @@ base::Status MasterHost::set_lines(
     TRY_VOID(ConfigTrial(options_.directory).confirm());  // it was no failure
     TRY(const std::string before, base::read_file(config_file()));
     std::string text;
-    for (std::size_t at = 0; at < before.size();) {
-        const auto end = std::min(before.find('\n', at), before.size() - 1) + 1;
-        const std::string line = before.substr(at, end - at);
-        at = end;
+    for (const std::string& line : lines_of(before)) {
         const auto set = std::ranges::find_if(
             lines, [&](const auto& l) { return line.starts_with(l.first + ":"); });
         if (set == lines.end())
-            text += line;
+            text += line + "\n";
         else if (!set->second.empty())
             text += set->first + ": " + set->second + "\n";
     }

@@ -242,17 +242,11 @@ std::string MasterHost::last_words() const {
     if (has_systemd()) return "see journalctl -u " + unit() + " for the cause";
     const auto log = base::read_file(daemon().log());
     if (!log) return "there is no log file";
-    constexpr int kLines = 3;
-    std::string_view text = *log;
-    std::string out;
-    for (int i = 0; i < kLines && !text.empty(); ++i) {
-        while (text.ends_with('\n'))
-            text.remove_suffix(1);
-        const auto begin = text.rfind('\n') + 1;  // 0: there is only one line
-        out = std::string(text.substr(begin)) + (out.empty() ? "" : "\n  ") + out;
-        text = text.substr(0, begin);
-    }
-    return "\n  " + out;
+    constexpr std::ptrdiff_t kLines = 3;
+    std::vector<std::string> lines = lines_of(*log);
+    std::erase(lines, "");
+    const auto first = lines.end() - std::min(kLines, std::ssize(lines));
+    return fmt::format("\n  {}", fmt::join(first, lines.end(), "\n  "));
 }
 
 base::Status MasterHost::wait_ready(base::Millis timeout) const {

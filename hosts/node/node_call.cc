@@ -102,8 +102,7 @@ base::Result<std::string> http_get(const std::string& url, const net::ClientTls&
     std::string body(response.text());
     if (response.status == 200) return body;
     std::string message = fmt::format("HTTP status {}", response.status);
-    std::istringstream lines(body);
-    for (std::string line; std::getline(lines, line);)
+    for (const std::string& line : lines_of(body))
         if (line.starts_with("[-]")) message += ", " + line.substr(3, line.find(':') - 3);
     return base::unavailable(message);
 }

@@ -132,16 +132,14 @@ bool is_public_file(const Spec& spec, const std::string& file) {
 // Adds the lines of the file in `own` that the one in `other` lacks.
 void add_own_lines(char sign, const Spec& own, const Spec& other, const std::string& file,
                    json::array* out) {
-    std::istringstream ours(spec_file(own, file)), theirs(spec_file(other, file));
-    std::multiset<std::string> shared;
-    for (std::string line; std::getline(theirs, line);)
-        shared.insert(line);
+    const std::vector<std::string> theirs = lines_of(spec_file(other, file));
+    std::multiset<std::string> shared(theirs.begin(), theirs.end());
     const bool is_public = is_public_file(own, file);
-    std::string line;
-    for (int number = 1; std::getline(ours, line); ++number)
-        if (shared.extract(line).empty())
+    const std::vector<std::string> ours = lines_of(spec_file(own, file));
+    for (std::size_t i = 0; i < ours.size(); ++i)
+        if (shared.extract(ours[i]).empty())
             out->emplace_back(
-                fmt::format("{} line {}: {}", sign, number, is_public ? line : "CLASSIFIED"));
+                fmt::format("{} line {}: {}", sign, i + 1, is_public ? ours[i] : "CLASSIFIED"));
 }
 
 }  // namespace

@@ -14,8 +14,7 @@ namespace {
 
 // /tmp may be in memory.
 std::string large_files_directory() {
-    const char* chosen = std::getenv("TMPDIR");
-    return chosen != nullptr ? chosen : "/var/tmp";
+    return variable("TMPDIR", "/var/tmp");
 }
 
 base::Status download_snapshot(const std::string& url, S3Options s3, const std::string& directory,

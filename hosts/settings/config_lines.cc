@@ -7,6 +7,7 @@
 #include <sstream>
 
 #include "base/file.h"
+#include "hosts/system/text.h"
 
 namespace tools {
 
@@ -15,10 +16,9 @@ bool has_key(const std::string& yaml, const std::string& key) {
 }
 
 std::string without_key(const std::string& yaml, const std::string& key) {
-    std::istringstream lines(yaml);
     std::string out;
     bool skipping = false;
-    for (std::string line; std::getline(lines, line);) {
+    for (const std::string& line : lines_of(yaml)) {
         if (!line.starts_with(' ') && !line.starts_with("- "))
             skipping = line.starts_with(key + ":");
         if (!skipping) out += line + "\n";
@@ -29,11 +29,11 @@ std::string without_key(const std::string& yaml, const std::string& key) {
 base::Status comment_out_repeated_keys(
     const std::string& file, const std::function<bool(const std::string& line)>& is_stale) {
     TRY(const std::string before, base::read_file(file));
-    std::istringstream lines(before);
+
     std::set<std::string> keys;
     std::string after;
     bool is_repeated = false, changed = false;
-    for (std::string line; std::getline(lines, line);) {
+    for (const std::string& line : lines_of(before)) {
         if (!line.empty() && std::isalpha(static_cast<unsigned char>(line[0])) != 0) {
             is_repeated = !keys.insert(line.substr(0, line.find(':'))).second && is_stale(line);
             if (is_repeated)

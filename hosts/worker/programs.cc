@@ -176,8 +176,7 @@ std::string active_drop_ins(const std::string& program) {
 
 std::vector<std::string> nameservers_in(const std::string& resolv_conf) {
     std::vector<std::string> out;
-    std::istringstream lines(resolv_conf);
-    for (std::string line; std::getline(lines, line);)
+    for (const std::string& line : lines_of(resolv_conf))
         if (const std::string ip = nameserver_in(line); api::read_ip(ip)) out.push_back(ip);
     return out;
 }
@@ -307,8 +306,7 @@ users: [{{name: node, user: {{client-certificate: {1}/node.pem, client-key: {1}/
 std::string pod_resolv_conf(const WorkerView& view) {
     std::string out;
     bool has_server = false;
-    std::istringstream lines(view.resolv_conf);
-    for (std::string line; std::getline(lines, line);) {
+    for (const std::string& line : lines_of(view.resolv_conf)) {
         const std::string ip = nameserver_in(line);
         if (ip.starts_with("127.") || ip == "::1") continue;
         has_server = has_server || !ip.empty();

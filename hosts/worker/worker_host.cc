@@ -71,7 +71,7 @@ base::Status complete_config(WorkerConfig* config) {
     config->host_directory = normal_directory(config->host_directory);
     for (std::string& directory : config->programs)
         directory = normal_directory(directory);
-    if (const char* path = std::getenv("PATH")) config->path = path;
+    config->path = variable("PATH", config->path);
     std::string& socket = config->runtime_socket;
     if (socket.starts_with("unix://")) socket.erase(0, std::strlen("unix://"));
     if (!socket.empty()) socket = fs::absolute(socket);
@@ -243,11 +243,7 @@ std::vector<std::string> worker_problems() {
                       : worker_daemon().pid() == 0)
         return {"The worker's service is not running. Run coxctl start."};
     const auto status = base::read_file(kWorkerStatus);
-    std::istringstream lines(status ? *status : "It has no status: " + status.error().message);
-    std::vector<std::string> out;
-    for (std::string line; std::getline(lines, line);)
-        out.push_back(line);
-    return out;
+    return lines_of(status ? *status : "It has no status: " + status.error().message);
 }
 
 base::Status start_worker() {

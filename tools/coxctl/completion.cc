@@ -45,11 +45,9 @@ Names list_with_flags(const OpenValue& value, base::Result<Names> (*list)()) {
     const bool is_for_host = value.command.get_option_no_throw("--cluster") == nullptr;
     Names words{"list", "--timeout-ms=1000"};
     if (is_for_host) {
-        const char* directory = std::getenv("COXSWAIN_HOST_DIR");
+        const std::string directory = variable("COXSWAIN_HOST_DIR", host_directory());
         const auto given = value.flags.find("dir");
-        words.push_back("--host-dir=" + (given != value.flags.end() ? given->second
-                                         : directory != nullptr     ? directory
-                                                                    : host_directory()));
+        words.push_back("--host-dir=" + (given != value.flags.end() ? given->second : directory));
     }
     for (const char* name : {"cluster", "endpoints", "host-dir", "cacert", "cert", "key-file"})
         if (const auto given = value.flags.find(name); given != value.flags.end())

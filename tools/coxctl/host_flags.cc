@@ -34,7 +34,7 @@ base::Status check_applies(const std::string& parent, const std::string& name,
 }  // namespace
 
 void note_ignored_cluster() {
-    if (const char* local = std::getenv("COXCTL_CLUSTER_DIR"); local != nullptr && *local != '\0')
+    if (!variable("COXCTL_CLUSTER_DIR").empty())
         say("note: this command acts on this host, and not on the local cluster in "
             "COXCTL_CLUSTER_DIR");
 }

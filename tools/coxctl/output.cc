@@ -130,16 +130,6 @@ std::string one_line(std::string_view name) {
     return g_is_terminal ? with_escapes(name, "") : std::string(name);
 }
 
-std::string printable_ascii(std::string_view text) {
-    std::string out;
-    for (const char c : text)
-        if (c >= ' ' && c <= '~')
-            out += c;
-        else
-            out += fmt::format("\\x{:02x}", static_cast<unsigned char>(c));
-    return out;
-}
-
 bool is_utf8(std::string_view text) {
     for (std::size_t size = 0; (size = api::codec::utf8_length(text)) > 0;)
         text.remove_prefix(size);

@@ -7,6 +7,8 @@
 #include <string>
 #include <string_view>
 
+#include "hosts/system/text.h"
+
 namespace tools {
 
 // From now on, those of stdout and stderr that are terminals show control characters and invalid
@@ -20,9 +22,6 @@ bool prints_to_terminal();
 // A key or a name for one line of standard output. On a terminal, line feeds and tabs are escaped
 // too. In a pipe, it is unchanged.
 std::string one_line(std::string_view name);
-
-// Replaces each byte that is not printable ASCII by \xNN, so that a byte is one column wide. Pure.
-std::string printable_ascii(std::string_view text);
 
 bool is_utf8(std::string_view text);
 

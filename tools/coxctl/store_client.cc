@@ -105,11 +105,6 @@ void add_etcdctl_options(CLI::App* app) {
         option->group("Flags of etcdctl");
 }
 
-std::string variable(const char* name) {
-    const char* value = std::getenv(name);
-    return value != nullptr ? value : "";
-}
-
 // `password` may be empty. `user` is then "name:password", or a name to prompt for.
 base::Status log_in(Target* at, const std::string& user, const std::string& password) {
     at->timeout = call_timeout();

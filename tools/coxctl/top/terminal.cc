@@ -7,6 +7,7 @@
 #include <cstdlib>
 
 #include "base/file.h"
+#include "hosts/system/text.h"
 
 namespace top {
 namespace {
@@ -21,19 +22,14 @@ void put(std::string_view text) {
     (void)base::write_all(STDOUT_FILENO, text, "the terminal");
 }
 
-std::string_view environment(const char* name) {
-    const char* value = std::getenv(name);
-    return value != nullptr ? value : "";
-}
-
 }  // namespace
 
 bool Terminal::is_available() {
     return ::isatty(STDIN_FILENO) == 1 && ::isatty(STDOUT_FILENO) == 1 &&
-           environment("TERM") != "dumb";
+           tools::variable("TERM") != "dumb";
 }
 
-Terminal::Terminal() : uses_color_(environment("NO_COLOR").empty()) {
+Terminal::Terminal() : uses_color_(tools::variable("NO_COLOR").empty()) {
     ::tcgetattr(STDIN_FILENO, &original_);
     termios raw = original_;
     raw.c_lflag &= ~static_cast<tcflag_t>(ICANON | ECHO);
