@@ -1,8 +1,7 @@
 #include "hosts/settings/role_serving.h"
 
-#include <arpa/inet.h>
-
 #include "base/file.h"
+#include "hosts/system/own_address.h"
 
 namespace tools {
 
@@ -16,9 +15,7 @@ base::Status RoleServingConfig::check(bool insecure) const {
         if (const auto text = base::read_file(file); !text) return text.error().with_context(flag);
     }
     if (bind_address.empty()) return {};
-    in6_addr parsed{};
-    if (inet_pton(AF_INET, bind_address.c_str(), &parsed) != 1 &&
-        inet_pton(AF_INET6, bind_address.c_str(), &parsed) != 1)
+    if (ip_bytes(bind_address).empty())
         return base::invalid_argument("--bind-address: " + bind_address + " is not an IP address");
     if (insecure && !bind_address.starts_with("127.") && bind_address != "::1")
         return base::invalid_argument("--bind-address must be a loopback address with --insecure");

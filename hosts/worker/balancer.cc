@@ -108,9 +108,8 @@ class Balancer final : public LoopbackBalancer {
   public:
     // Throws if it cannot listen.
     Balancer(std::uint16_t port, net::ClientTls tls) : tls_(std::move(tls)) {
-        using enum Entrance;
-        for (const Entrance entrance : {kAnyClient, kKubelet, kKubeProxy, kCoreDns})
-            doors_.emplace_back(loop_, entrance, port);
+        for (int n = int(Entrance::kAnyClient); n < int(Entrance::kEnd); ++n)
+            doors_.emplace_back(loop_, Entrance(n), port);
         loop_.start();
         loop_.run_and_wait([this] {
             for (Door& door : doors_)

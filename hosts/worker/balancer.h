@@ -12,7 +12,7 @@ namespace tools {
 
 // The address on which a client reaches the balancer: 127.0.0.N. The dials of each named program
 // pass a DialGate. Any other client connects as often as it likes.
-enum class Entrance : std::uint8_t { kAnyClient = 1, kKubelet, kKubeProxy, kCoreDns };
+enum class Entrance : std::uint8_t { kAnyClient = 1, kKubelet, kKubeProxy, kCoreDns, kEnd };
 
 // The API servers' certificates have only 127.0.0.1, so a client must expect that name.
 std::string balancer_url(Entrance entrance, std::uint16_t port);

@@ -26,7 +26,6 @@ inline constexpr const char* kDnsCredentials = "coredns/pki";
 inline constexpr unsigned kDnsUser = 60853;
 
 inline constexpr std::uint16_t kBalancerPort = 6447, kKubeletPort = 10250;
-inline constexpr const char* kBalancerUrl = "https://127.0.0.1:6447";
 
 inline std::string worker_file(std::string_view name) {
     return std::string(kWorkerState).append("/").append(name);

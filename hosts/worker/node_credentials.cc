@@ -55,7 +55,8 @@ base::Status renew_derived(const WorkerView& view, std::string_view path, const 
 
 ApiEndpoint node_api() {
     const std::string own = worker_file("pki/node.pem");
-    return {kBalancerUrl, {{worker_file("pki/ca.crt")}, {own}, {own}}, base::Millis(5000)};
+    const std::string url = balancer_url(Entrance::kAnyClient, kBalancerPort);
+    return {url, {{worker_file("pki/ca.crt")}, {own}, {own}}, base::Millis(5000)};
 }
 
 base::Result<std::string> request_node_certificate(const ApiEndpoint& api, const std::string& name,

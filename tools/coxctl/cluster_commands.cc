@@ -162,11 +162,6 @@ base::Result<int> run_with_cluster(StartFlags flags, const std::vector<std::stri
     return code;
 }
 
-base::Status print_cluster(const std::string& directory, const std::string& format) {
-    TRY(const Cluster cluster, Cluster::open(directory));
-    return print_cluster_status(cluster, format == "json");
-}
-
 // The separate process that `which` names, or the one that leads the role `which`. Nullopt if it is
 // neither, and so may name a member.
 base::Result<std::optional<ClusterProcess>> find_process(const Cluster& cluster,
@@ -373,7 +368,10 @@ void add_cluster_commands(CLI::App& app) {
         command("status",
                 "Show each member's health and endpoints, and the current leaders. Exit with 1 if "
                 "the cluster has no quorum, or no API server.",
-                [] { return print_cluster(options.directory, format); });
+                []() -> base::Status {
+                    TRY(const Cluster opened, Cluster::open(options.directory));
+                    return print_cluster_status(opened, format == "json");
+                });
     status_command->add_option("-o,--output", format, "Output format: table or json.")
         ->check(CLI::IsMember({"table", "json"}))
         ->capture_default_str();

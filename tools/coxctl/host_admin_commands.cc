@@ -283,8 +283,7 @@ base::Status certs_renew(const MasterHost& host) {
 base::Status secrets_status() {
     if (local_cluster_directory().empty()) return print_secrets_status(host_directory(), as_json());
     TRY(const Cluster cluster, open_local_cluster());
-    TRY(const Target store, target_of(cluster));
-    return print_secrets_status(store, as_json());
+    return print_secrets_status(target_of(cluster), as_json());
 }
 
 }  // namespace

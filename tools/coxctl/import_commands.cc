@@ -27,27 +27,6 @@ struct ImportFlags {
     ImportOptions options{.presence_prefix = std::string(hosts::kPresencePrefix)};
 };
 
-// On a terminal a line that changes; in a log one every few seconds.
-class Progress {
-  public:
-    void operator()(const ImportCounts& counts) {
-        const auto now = std::chrono::steady_clock::now();
-        if (now - told_ < (terminal_ ? base::Millis(200) : base::Millis(5000))) return;
-        told_ = now;
-        fmt::print(stderr, "{}{}, {} bytes, {}{}", terminal_ ? "\r" : "import: ",
-                   base::counted(counts.keys, "key"), counts.bytes,
-                   base::counted(counts.leases, "lease"),
-                   terminal_ ? "" : "\n");
-    }
-    void end() const {
-        if (terminal_) fmt::print(stderr, "\n");
-    }
-
-  private:
-    bool terminal_ = ::isatty(2) != 0;
-    std::chrono::steady_clock::time_point told_;
-};
-
 base::Status import_all(const ImportFlags& flags) {
     TRY(const Target to, target());
     if (flags.from.empty() == flags.snapshot.empty())
@@ -63,10 +42,20 @@ base::Status import_all(const ImportFlags& flags) {
         TRY(reader, open_snapshot_source(flags.snapshot, flags.options.prefix));
     }
     StoreSession destination(to);
-    Progress progress;
-    auto done = run_import(*reader, destination, flags.options,
-                           [&](const ImportCounts& counts) { progress(counts); });
-    progress.end();
+    // On a terminal a line that changes; in a log one every few seconds.
+    const bool is_terminal = ::isatty(STDERR_FILENO) != 0;
+    base::SteadyTime told;
+    const auto done =
+        run_import(*reader, destination, flags.options, [&](const ImportCounts& counts) {
+            const auto now = std::chrono::steady_clock::now();
+            if (now - told < base::Millis(is_terminal ? 200 : 5000)) return;
+            told = now;
+            fmt::print(stderr, "{}{}, {} bytes, {}{}",
+                       is_terminal ? "\r" : "import: ", base::counted(counts.keys, "key"),
+                       counts.bytes, base::counted(counts.leases, "lease"),
+                       is_terminal ? "" : "\n");
+        });
+    if (is_terminal) fmt::print(stderr, "\n");
     if (!done) return done.error();
     if (!flags.options.users)
         if (const auto accounts = reader->accounts(); accounts && !accounts->users.empty())

@@ -8,14 +8,6 @@
 namespace tools {
 namespace {
 
-// host_command() adds --output, but these commands print only a command line.
-CLI::App* separate_command(CLI::App& parent, const char* name, const char* help,
-                           std::function<base::Status()> run, std::string* directory) {
-    CLI::App* command = host_command(parent, name, help, std::move(run), directory);
-    command->remove_option(command->get_option("--output"));
-    return command;
-}
-
 void add_process_settings_flag(CLI::App* command, std::vector<std::string>* settings) {
     command
         ->add_option("--set", *settings,
@@ -25,7 +17,7 @@ void add_process_settings_flag(CLI::App* command, std::vector<std::string>* sett
 
 void add_separate_init(CLI::App& parent) {
     static SeparateClusterOptions options{.directory = kHostDirectory};
-    CLI::App* init = separate_command(
+    CLI::App* init = host_command(
         parent, "init",
         "Create the CAs and keys of a new cluster, and configure this host's datastore member.",
         [] { return init_separate_cluster(options); }, &options.directory);
@@ -45,15 +37,12 @@ void add_separate_init(CLI::App& parent) {
 
 void add_separate_issue(CLI::App& parent) {
     static ProcessRequest request;
-    const auto run = []() -> base::Status {
-        TRY(const MasterHost host, MasterHost::open(host_directory()));
-        return issue_process(host, request);
-    };
-    CLI::App* issue = separate_command(
+    const auto run = [](const MasterHost& host) { return issue_process(host, request); };
+    CLI::App* issue = node_command(
         parent, "issue",
         "Write a directory with the credentials and the configuration of one process. Run it on a "
         "datastore member or a control-plane node.",
-        run, &host_directory());
+        run);
     issue->add_option("role", request.role, "The command of coxswain that the process runs.")
         ->check(CLI::IsMember({"store", "apiserver", "controllers", "scheduler"}))
         ->required();
@@ -80,6 +69,9 @@ void add_separate_commands(CLI::App& app) {
     separate->require_subcommand(1);
     add_separate_init(*separate);
     add_separate_issue(*separate);
+    // host_command() adds --output, but these commands print only a command line.
+    for (CLI::App* command : separate->get_subcommands({}))
+        command->remove_option(command->get_option("--output"));
 }
 
 }  // namespace tools

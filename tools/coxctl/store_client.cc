@@ -212,7 +212,7 @@ bool has_named_target() {
     return !common.cluster.empty() || !common.endpoints.empty() || has_flag("--host-dir");
 }
 
-base::Result<Target> target_of(const Cluster& cluster) {
+Target target_of(const Cluster& cluster) {
     Target out{.tls = cluster.admin_tls(), .timeout = call_timeout()};
     for (const auto& member : cluster.members())
         out.endpoints.push_back(cluster.store(member).endpoints.front());

@@ -30,7 +30,7 @@ bool has_named_target();
 // Whether target() has selected this host's control plane.
 bool targets_host();
 // All members of a local cluster, with its administrator's certificate.
-base::Result<Target> target_of(const Cluster& cluster);
+Target target_of(const Cluster& cluster);
 // For what each member is asked alone: the same, or where only this host's master is known, with
 // all members that it knows.
 base::Result<Target> every_member();

@@ -1,6 +1,5 @@
 // The checks of a Config that need the host's files, or more than one setting.
 
-#include <arpa/inet.h>
 #include <fmt/format.h>
 
 #include <charconv>
@@ -18,8 +17,7 @@
 namespace tools {
 
 bool is_loopback(const std::string& host) {
-    in_addr v4{};
-    if (inet_pton(AF_INET, host.c_str(), &v4) == 1) return (ntohl(v4.s_addr) >> 24) == 127;
+    if (const std::string ip = ip_bytes(host); ip.size() == 4) return ip[0] == 127;
     return host == "::1" || host == "localhost";
 }
 
@@ -36,9 +34,8 @@ base::Status check_file(const std::string& path, const char* flag_name) {
 namespace {
 
 base::Status check_address(const std::string& text, const char* flag_name, bool insecure = false) {
-    auto parsed = net::Endpoint::parse(text);
-    if (!parsed)
-        return base::invalid_argument(fmt::format("{}: {}", flag_name, parsed.error().message));
+    const auto parsed = net::Endpoint::parse(text);
+    if (!parsed) return parsed.error().with_context(flag_name);
     if (insecure && !is_loopback(parsed->host))
         return base::invalid_argument(
             fmt::format("--insecure: {} is {}, which is not a loopback address", flag_name, text));
@@ -86,8 +83,7 @@ base::Status check_initial_cluster(const StoreConfig& c, const std::string& name
         if (equals == std::string::npos || equals == 0)
             return base::invalid_argument("--initial-cluster: \"" + member +
                                           "\" must have the form name=URL");
-        auto url = net::Endpoint::parse(member.substr(equals + 1));
-        if (!url) return base::invalid_argument("--initial-cluster: " + url.error().message);
+        TRY_VOID(check_address(member.substr(equals + 1), "--initial-cluster"));
         found = found || member.substr(0, equals) == name;
     }
     if (!found)
@@ -97,7 +93,7 @@ base::Status check_initial_cluster(const StoreConfig& c, const std::string& name
 
 base::Status check(const StoreConfig& c, const std::string& name, bool insecure) {
     if (!insecure) TRY_VOID(check_store_files(c));
-    if (const auto times = snapshot_times(c); !times) return times.error();
+    TRY_VOID(snapshot_times(c));
     if (!c.snapshot_s3.url.empty()) {
         TRY_VOID(S3Bucket::open(c.snapshot_s3));
         if (c.snapshot_schedule.empty())
@@ -150,7 +146,7 @@ base::Status check(const ApiConfig& c, bool insecure) {
                         "-key"));
     TRY_VOID(check_ca_file(c.kubelet_ca, "--kubelet-certificate-authority"));
     if (auto range = api::parse_range(c.service_range); !range)
-        return base::invalid_argument("--service-cluster-ip-range: " + range.error().message);
+        return range.error().with_context("--service-cluster-ip-range");
     return {};
 }
 

@@ -65,8 +65,9 @@ std::string tls_flag(bool is_peer, const std::string& key) {
     return is_peer ? "peer-" + key : key;
 }
 
-class EtcdFileReader {
-  public:
+struct EtcdFileReader {
+    std::vector<std::string> arguments;
+    std::vector<std::string> unknown_keys;
     base::Status read(const std::string& path) {
         TRY(const std::string text, base::read_file(path));
         TRY(const json::value settings, api::parse_yaml(text));
@@ -83,10 +84,6 @@ class EtcdFileReader {
         return {};
     }
 
-    std::vector<std::string> take_arguments() { return std::move(arguments_); }
-    const std::vector<std::string>& unknown_keys() const { return unknown_keys_; }
-
-  private:
     base::Status add_section(const std::string& section, bool is_peer, const json::value& keys) {
         if (keys.is_null()) return {};
         if (!keys.is_object())
@@ -106,16 +103,13 @@ class EtcdFileReader {
         if (text && text->empty()) return {};
         const bool is_command = flag == "help" || flag == "version" || flag == "config-file";
         if (is_command || upstream::find_flag(upstream::Component::kEtcd, flag) == nullptr)
-            unknown_keys_.push_back(key);
+            unknown_keys.push_back(key);
         else if (text)
-            arguments_.push_back(fmt::format("--{}={}", flag, *text));
+            arguments.push_back(fmt::format("--{}={}", flag, *text));
         else
             return text.error().with_context(key);
         return {};
     }
-
-    std::vector<std::string> arguments_;
-    std::vector<std::string> unknown_keys_;
 };
 
 }  // namespace
@@ -127,12 +121,12 @@ base::Result<upstream::ProgramArguments> translate_etcd(upstream::Invocation inv
     const std::string origin = "--config-file " + path;
     EtcdFileReader reader;
     if (const auto read = reader.read(path); !read) return read.error().with_context(origin);
-    invocation.arguments = reader.take_arguments();
+    invocation.arguments = std::move(reader.arguments);
     invocation.getenv = [](const char*) -> const char* { return nullptr; };
     auto out = translate_program(invocation);
     if (!out) return out.error().with_context(origin);
     out->notes.push_back(origin + " replaces all other flags and ETCD_ variables");
-    for (const std::string& key : reader.unknown_keys())
+    for (const std::string& key : reader.unknown_keys)
         out->warnings.push_back(fmt::format("{}: ignoring the unknown key {}", origin, key));
     return out;
 }

@@ -149,8 +149,7 @@ class Datastore {
 base::Result<Datastore> connect_versus(const Flags& flags) {
     if (flags.versus.size() == 1 && std::filesystem::is_directory(flags.versus[0])) {
         TRY(const Cluster cluster, Cluster::open(flags.versus[0]));
-        TRY(const Target target, target_of(cluster));
-        return Datastore::connect(target, "");
+        return Datastore::connect(target_of(cluster), "");
     }
     TRY(const Target target, make_target(flags.versus, flags.versus_tls, flags.versus_user));
     return Datastore::connect(target, "");

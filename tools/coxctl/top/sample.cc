@@ -69,22 +69,7 @@ Datastore parse_datastore(const json::value& store) {
 }
 
 double rank(const Row& row, SortKey key) {
-    switch (key) {
-        case SortKey::kLoad:
-            break;
-        case SortKey::kCpu:
-            return row.cpu_cores;
-        case SortKey::kRequests:
-            return row.requests_per_second;
-        case SortKey::kBytes:
-            return row.bytes_per_second;
-        case SortKey::kRejections:
-            return row.rejected_per_second;
-        case SortKey::kWatches:
-            return row.watches;
-        case SortKey::kMemory:
-            return row.held_bytes;
-    }
+    if (key != nullptr) return row.*key;
     // The first row is the client to stop or throttle, which a load balancer never is.
     return row.name == "system:health-checks" ? -1 : row.load();
 }

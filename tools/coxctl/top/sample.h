@@ -63,7 +63,8 @@ struct Holder {
     std::string error;
 };
 
-enum class SortKey { kLoad, kCpu, kRequests, kBytes, kRejections, kWatches, kMemory };
+// The field by which rows are ordered. Null: Row::load().
+using SortKey = double Row::*;
 
 struct Sample {
     // The rows of all servers, summed by name, highest first. `table` is users or resources.

@@ -134,12 +134,12 @@ std::vector<Line> load_table(const Sample& sample, const View& view, std::size_t
     const auto unless_sorted = [&](SortKey key, int rank) { return view.sort == key ? 0 : rank; };
     std::vector<Column> columns{{view.shows_resources ? "RESOURCE" : "USER", false},
                                 {"CPU", true},
-                                {"REQ/S", true, unless_sorted(SortKey::kRequests, 2)},
-                                {"BYTES/S", true, unless_sorted(SortKey::kBytes, 3)},
+                                {"REQ/S", true, unless_sorted(&Row::requests_per_second, 2)},
+                                {"BYTES/S", true, unless_sorted(&Row::bytes_per_second, 3)},
                                 {"429/S", true},
-                                {"WATCHES", true, unless_sorted(SortKey::kWatches, 4)},
+                                {"WATCHES", true, unless_sorted(&Row::watches, 4)},
                                 {"QUEUED", true, 6},
-                                {"HELD", true, unless_sorted(SortKey::kMemory, 5)}};
+                                {"HELD", true, unless_sorted(&Row::held_bytes, 5)}};
     if (!view.shows_resources)
         columns.insert(columns.end(), {{"PRIORITY LEVEL", false, 7}, {"TOP REQUEST", false, 1}});
     std::vector<Cells> rows;

@@ -16,19 +16,20 @@ struct SortChoice {
     const char* name;
 };
 
-inline constexpr std::array<SortChoice, 7> kSortChoices{{{SortKey::kLoad, 'l', "load"},
-                                                         {SortKey::kCpu, 'c', "cpu"},
-                                                         {SortKey::kRequests, 'n', "requests"},
-                                                         {SortKey::kBytes, 'b', "bytes"},
-                                                         {SortKey::kRejections, '4', "429s"},
-                                                         {SortKey::kWatches, 'w', "watches"},
-                                                         {SortKey::kMemory, 'm', "memory"}}};
+inline constexpr std::array<SortChoice, 7> kSortChoices{
+    {{nullptr, 'l', "load"},
+     {&Row::cpu_cores, 'c', "cpu"},
+     {&Row::requests_per_second, 'n', "requests"},
+     {&Row::bytes_per_second, 'b', "bytes"},
+     {&Row::rejected_per_second, '4', "429s"},
+     {&Row::watches, 'w', "watches"},
+     {&Row::held_bytes, 'm', "memory"}}};
 
 struct View {
     // Applies a key of the live view. Other keys change nothing.
     void press(char letter);
 
-    SortKey sort = SortKey::kLoad;
+    SortKey sort = nullptr;
     bool shows_resources = false;
 };
 
