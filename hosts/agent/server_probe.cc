@@ -44,9 +44,8 @@ base::Result<std::vector<ServerProbe>> issuer_probes(const Config& config) {
     }
     if (const std::string& file = options.config_file; !file.empty()) {
         TRY(const std::string text, base::read_file(file));
-        const auto yaml = api::parse_yaml(text);
-        if (!yaml) return yaml.error().with_context(file);
-        for (const auto& jwt : array_at(*yaml, "/jwt"))
+        TRY(const auto yaml, in_context(api::parse_yaml(text), file));
+        for (const auto& jwt : array_at(yaml, "/jwt"))
             if (string_at(jwt, "/issuer/egressSelectorType").empty())
                 out.push_back({.url = string_at(jwt, "/issuer/discoveryURL"),
                                .ca = string_at(jwt, "/issuer/certificateAuthority"),

@@ -78,9 +78,8 @@ base::Status sync_haproxy(const HaproxySyncOptions& options) {
     if (after == before && !base::read_file(marker)) return {};
     // HAProxy may also run in a container.
     if (const auto program = system_program("haproxy"); program && !options.force)
-        if (const auto valid = check_syntax(haproxy_check(*program), after, ""); !valid)
-            return valid.error().with_context(options.file +
-                                              " was not changed (--force skips this check)");
+        TRY_VOID(in_context(check_syntax(haproxy_check(*program), after, ""),
+                            options.file + " was not changed (--force skips this check)"));
     say("{} {} with the servers {}", options.dry_run ? "would update" : "updating", options.file,
         fmt::join(haproxy_servers(after), ", "));
     if (options.dry_run) return {};

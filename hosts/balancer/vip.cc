@@ -261,8 +261,7 @@ class VipService {
 base::Status check_vip(const Config& config, const std::string& scratch) {
     const std::string& vip = config.store.vip;
     if (vip.empty() || !config.serves_api()) return {};
-    const base::Status usable = check_vip_programs(config, scratch);
-    return usable ? usable : usable.error().with_context("--vip " + vip);
+    return in_context(check_vip_programs(config, scratch), "--vip " + vip);
 }
 
 bool is_on_link(const std::string& vip) {
@@ -272,9 +271,8 @@ bool is_on_link(const std::string& vip) {
 base::Status check_vip_is_free(const std::string& vip) {
     TRY(const std::string bytes, vip_bytes(vip));
     TRY(const std::string interface, interface_for(bytes));
-    const auto is_claimed = is_claimed_on_link(interface, bytes);
-    if (!is_claimed) return is_claimed.error().with_context("--vip " + vip);
-    if (!*is_claimed) return {};
+    TRY(const auto is_claimed, in_context(is_claimed_on_link(interface, bytes), "--vip " + vip));
+    if (!is_claimed) return {};
     return base::invalid_argument("--vip " + vip + ": another host already uses it");
 }
 

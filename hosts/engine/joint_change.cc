@@ -45,9 +45,9 @@ class JointOperation final : public RollingChange {
             return change_.record ? done.error().with_context("it is unfinished, see coxctl doctor")
                                   : done;
         if (!change_.restarts_members) return {};
-        const auto gate =
-            wait_until_healthy(std::chrono::steady_clock::now() + options_.timeout, true);
-        return gate ? gate : gate.error().with_context("it is done, but see coxctl doctor");
+        return in_context(
+            wait_until_healthy(std::chrono::steady_clock::now() + options_.timeout, true),
+            "it is done, but see coxctl doctor");
     }
 
     const JointChange& change_;

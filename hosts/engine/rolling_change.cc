@@ -37,11 +37,10 @@ base::Status change_stored_spec(const MasterHost& host,
 }
 
 base::Status RollingChange::run(const std::string& command, const RollingOptions& options) {
-    const auto members = check(command, options);
-    if (!members) return members.error().with_context("nothing was changed");
+    TRY(const auto members, in_context(check(command, options), "nothing was changed"));
     if (options.dry_run) return {};
     survive_hangup();
-    return run_operation(*this, *members);
+    return run_operation(*this, members);
 }
 
 base::Result<std::vector<MemberState>> RollingChange::check(const std::string& command,

@@ -148,8 +148,7 @@ base::Result<Cluster> Cluster::create(const ClusterOptions& options) {
         return base::invalid_argument("--cluster " + options.directory +
                                       " is not empty and does not contain a cluster");
     for (const std::string& name : options.api_names)
-        if (const auto valid = hosts::check_host(name); !valid)
-            return valid.error().with_context("--tls-san");
+        TRY_VOID(in_context(hosts::check_host(name), "--tls-san"));
     Cluster cluster(options);
     cluster.plain_nodes_ = options.hollow_nodes;
     cluster.options_.hollow_nodes = static_cast<int>(options.shaped_nodes.size());
@@ -343,9 +342,8 @@ base::Status Cluster::save() const {
 base::Result<Cluster> Cluster::open(const std::string& directory) {
     TRY(Cluster cluster, open_even_if_moved(directory));
     if (!cluster.has_moved()) return cluster;
-    return base::Error(base::Code::kFailedPrecondition,
-                       fmt::format("{} was moved or copied from {}; run coxctl cluster up on it",
-                                   directory, cluster.origin_));
+    return failed_precondition(fmt::format(
+        "{} was moved or copied from {}; run coxctl cluster up on it", directory, cluster.origin_));
 }
 
 base::Result<Cluster> Cluster::open_even_if_moved(const std::string& directory) {
@@ -355,8 +353,7 @@ base::Result<Cluster> Cluster::open_even_if_moved(const std::string& directory) 
     if (!text)
         return base::not_found("--cluster " + directory +
                                " does not contain a cluster (no cluster.yaml)");
-    const auto root = api::parse_yaml(*text);
-    if (!root) return root.error().with_context(directory + "/cluster.yaml");
+    TRY(const auto root, in_context(api::parse_yaml(*text), directory + "/cluster.yaml"));
     const char* last_key = "";
     const auto field = [&](const boost::json::value& object,
                            const char* key) -> const boost::json::value& {
@@ -364,14 +361,14 @@ base::Result<Cluster> Cluster::open_even_if_moved(const std::string& directory) 
         return object.at(key);
     };
     try {
-        options.insecure = boost::json::value_to<bool>(field(*root, "insecure"));
-        options.haproxy = boost::json::value_to<bool>(field(*root, "haproxy"));
-        options.hollow_nodes = boost::json::value_to<int>(field(*root, "hollow-nodes"));
-        options.separate = root->as_object().contains("separate") &&
-                           boost::json::value_to<bool>(field(*root, "separate"));
+        options.insecure = boost::json::value_to<bool>(field(root, "insecure"));
+        options.haproxy = boost::json::value_to<bool>(field(root, "haproxy"));
+        options.hollow_nodes = boost::json::value_to<int>(field(root, "hollow-nodes"));
+        options.separate = root.as_object().contains("separate") &&
+                           boost::json::value_to<bool>(field(root, "separate"));
         Cluster cluster(options);
-        cluster.haproxy_port_ = boost::json::value_to<std::uint16_t>(field(*root, "haproxy-port"));
-        for (const auto& m : field(*root, "members").as_array())
+        cluster.haproxy_port_ = boost::json::value_to<std::uint16_t>(field(root, "haproxy-port"));
+        for (const auto& m : field(root, "members").as_array())
             cluster.members_.push_back({boost::json::value_to<std::string>(field(m, "name")),
                                         boost::json::value_to<std::uint16_t>(field(m, "client")),
                                         boost::json::value_to<std::uint16_t>(field(m, "peer")),
@@ -379,8 +376,8 @@ base::Result<Cluster> Cluster::open_even_if_moved(const std::string& directory) 
         cluster.options_.members = static_cast<int>(cluster.members_.size());
         if (cluster.members_.empty())
             return base::data_loss(directory + "/cluster.yaml lists no members");
-        cluster.origin_ = root->as_object().contains("directory")
-                              ? boost::json::value_to<std::string>(field(*root, "directory"))
+        cluster.origin_ = root.as_object().contains("directory")
+                              ? boost::json::value_to<std::string>(field(root, "directory"))
                               : origin_by_config(options.directory);
         return cluster;
     } catch (const std::exception&) {

@@ -117,9 +117,8 @@ base::Status Cluster::copy_to(const std::string& directory) const {
     const ClusterMember* leader = nullptr;
     if (is_running()) {
         TRY_VOID(open(options_.directory));
-        const auto found = find("leader");
-        if (!found) return found.error().with_context("start all members, or stop them all");
-        leader = *found;
+        TRY(const auto found, in_context(find("leader"), "start all members, or stop them all"));
+        leader = found;
     }
     TRY_VOID(base::make_directories(directory, 0700));
     TRY(const auto lock, base::PlaceInUse::claim(directory));

@@ -184,8 +184,8 @@ base::Status migrate(const MigrateOptions& options) {
     if (node.step < MigrationStep::kOnEtcd) TRY_VOID(replace_stateless_pods(&node));
     TRY(const MasterHost host, MasterHost::open(options.host.directory));
     if (host.is_standby())
-        return base::Error(base::Code::kFailedPrecondition,
-                           "a rollback has begun; complete it with coxctl migrate rollback");
+        return failed_precondition(
+            "a rollback has begun; complete it with coxctl migrate rollback");
     if (node.step == MigrationStep::kOnEtcd)
         if (auto moved = move_data(&node, host); !moved)
             return base::Error(moved.error().code,

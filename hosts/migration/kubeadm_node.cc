@@ -27,17 +27,13 @@ namespace {
 base::Result<std::string> read_flag_file(const StaticPod& pod, const std::string& flag) {
     if (pod.value(flag).empty())
         return base::invalid_argument("the manifests do not set --" + flag + ", as kubeadm's do");
-    auto text = base::read_file(pod.value(flag));
-    if (!text) return text.error().with_context("--" + flag);
-    return text;
+    return in_context(base::read_file(pod.value(flag)), "--" + flag);
 }
 
 base::Result<net::CertificateInfo> read_flag_certificate(const StaticPod& pod,
                                                          const std::string& flag) {
     TRY(const std::string pem, read_flag_file(pod, flag));
-    auto info = net::parse_certificate(pem);
-    if (!info) return info.error().with_context(pod.value(flag));
-    return info;
+    return in_context(net::parse_certificate(pem), pod.value(flag));
 }
 
 // A CA, followed by its issuers. kube-apiserver trusts them all. They have no keys.
@@ -60,8 +56,7 @@ base::Result<hosts::Authorities> parse_ca_chain(std::string_view pem) {
 base::Result<hosts::Authorities> read_ca(const StaticPod& pod, const std::string& flag) {
     TRY(const std::string pem, read_flag_file(pod, flag));
     const std::string file = pod.value(flag), key_file = fs::path(file).replace_extension(".key");
-    auto chain = parse_ca_chain(pem);
-    if (!chain) return chain.error().with_context(file);
+    TRY(auto chain, in_context(parse_ca_chain(pem), file));
     const auto key = base::read_file(key_file);
     if (!key && key.error().code == base::Code::kNotFound) return chain;
     if (!key) return key.error().with_context("Coxswain needs the CA's key to renew certificates");
@@ -69,7 +64,7 @@ base::Result<hosts::Authorities> read_ca(const StaticPod& pod, const std::string
     pair.certificate.file = file;
     pair.key.file = key_file;
     TRY_VOID(net::TlsContext::for_server(pair));
-    chain->front().pair.key = *key;
+    chain.front().pair.key = *key;
     return chain;
 }
 
@@ -265,8 +260,7 @@ void KubeadmNode::check_kubelets() {
 base::Status KubeadmNode::verdict() const {
     if (blockers.empty()) return {};
     const std::string more = " (and " + base::counted(blockers.size() - 1, "more problem") + ")";
-    return base::Error(base::Code::kFailedPrecondition,
-                       blockers.front() + (blockers.size() > 1 ? more : ""));
+    return failed_precondition(blockers.front() + (blockers.size() > 1 ? more : ""));
 }
 
 base::Result<ApiEndpoint> KubeadmNode::api() const {
@@ -291,8 +285,7 @@ base::Result<ApiEndpoint> KubeadmNode::api() const {
 base::Result<std::string> KubeadmNode::get(const std::string& path) const {
     TRY(const ApiEndpoint server, api());
     const std::string url = server.url + path;
-    auto body = http_get(url, server.tls, base::Millis(10'000));
-    return body ? std::move(body) : body.error().with_context(url);
+    return in_context(http_get(url, server.tls, base::Millis(10'000)), url);
 }
 
 base::Status check_disk_space(const std::string& directory, std::uint64_t database_bytes) {

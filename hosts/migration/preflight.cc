@@ -70,9 +70,8 @@ base::Status MigratingNode::check_cluster() {
         boost::system::error_code ignored;
         kubeadm.check_version(json::parse(*version, ignored));
     }
-    const auto status = session->call(etcdserverpb::StatusRequest());
-    if (!status) return status.error().with_context("etcd");
-    for (const auto& error : status->errors())
+    TRY(const auto status, in_context(session->call(etcdserverpb::StatusRequest()), "etcd"));
+    for (const auto& error : status.errors())
         kubeadm.blockers.push_back("etcd is not healthy: " + error);
     require(check_etcd_members(*this));
     require(check_issuers(kubeadm));
@@ -81,7 +80,7 @@ base::Status MigratingNode::check_cluster() {
             kubeadm.blockers.push_back(fmt::format(
                 "{} also defines the pod {}; move it out of that directory", file, name));
     if (const auto host = plan_host(); require(host)) {
-        require(check_disk_space(host->state(), status->dbsize()));
+        require(check_disk_space(host->state(), status.dbsize()));
         require(check_adopted_config(host_options(), {kubeadm.keyring.settings, own_settings()},
                                      kRunningDatastore));
     }

@@ -141,8 +141,7 @@ base::Status undo_replacement(MigratingNode* node) {
     TRY(const auto rendezvous, Rendezvous::open(*node->session, "coxctl migrate"));
     TRY(const bool is_withdrawn, rendezvous.withdraw());
     if (!is_withdrawn)
-        return base::Error(base::Code::kFailedPrecondition,
-                           "the cut-over has begun; complete it with coxctl migrate first");
+        return failed_precondition("the cut-over has begun; complete it with coxctl migrate first");
     TRY_VOID(node->save_step(MigrationStep::kUndoing));
     TRY_VOID(take_turn(*node));
     if (const auto host = MasterHost::open(node->options.host.directory); host && host->runs())

@@ -70,15 +70,14 @@ base::Result<StaticPod> StaticPods::read(const std::string& name) const {
                              std::filesystem::exists(folder(false) + name + ".yaml", ignored);
     const std::string file = folder(!is_disabled) + name + ".yaml";
     TRY(const std::string text, base::read_file(file));
-    const auto pod = api::parse_yaml(text);
-    if (!pod) return pod.error().with_context(file);
-    if (!string_at(*pod, "/spec/containers/0/command/0").ends_with(name) ||
-        array_at(*pod, "/spec/containers").size() != 1)
+    TRY(const auto pod, in_context(api::parse_yaml(text), file));
+    if (!string_at(pod, "/spec/containers/0/command/0").ends_with(name) ||
+        array_at(pod, "/spec/containers").size() != 1)
         return base::invalid_argument(file + ": expected one container, with the command " + name);
     StaticPod out;
-    out.image = string_at(*pod, "/spec/containers/0/image");
+    out.image = string_at(pod, "/spec/containers/0/image");
     std::string variables;
-    for (const auto& variable : array_at(*pod, "/spec/containers/0/env")) {
+    for (const auto& variable : array_at(pod, "/spec/containers/0/env")) {
         const std::string key = string_at(variable, "/name"), value = string_at(variable, "/value");
         const bool is_url = key == "HTTPS_PROXY" || key == "https_proxy";
         if (value.empty() || (!is_url && key != "NO_PROXY" && key != "no_proxy")) {
@@ -91,11 +90,11 @@ base::Result<StaticPod> StaticPods::read(const std::string& name) const {
         if (setting.empty() || key.ends_with("PROXY")) setting = value;
     }
     if (!variables.empty()) out.pod_only.push_back("its environment variables" + variables);
-    if (!array_at(*pod, "/spec/hostAliases").empty())
+    if (!array_at(pod, "/spec/hostAliases").empty())
         out.pod_only.emplace_back("its hostAliases; add them to /etc/hosts");
     auto& words = out.arguments;
     for (const char* list : {"/spec/containers/0/command", "/spec/containers/0/args"})
-        for (const auto& item : array_at(*pod, list)) {
+        for (const auto& item : array_at(pod, list)) {
             if (!item.is_string())
                 return base::invalid_argument(fmt::format(
                     "{}: the argument {} is not a string; quote it", file, api::json_text(item)));
@@ -108,7 +107,7 @@ base::Result<StaticPod> StaticPods::read(const std::string& name) const {
                 words.push_back(word);
         }
     words.erase(words.begin());
-    resolve_mounts(*pod, &out);
+    resolve_mounts(pod, &out);
     out.move_paths(kKubernetesDirectory, directory_);
     return out;
 }

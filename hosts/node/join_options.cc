@@ -29,11 +29,9 @@ base::Result<std::string> find_authority(const std::string& api, const std::stri
     TRY(const auto told, hosts::decode_authority(answer->text()));
     const std::int64_t ahead = std::time(nullptr) - told.time;
     if (std::abs(ahead) > kMostClockSeconds)
-        return base::Error(
-            base::Code::kFailedPrecondition,
-            fmt::format(
-                "this host's clock is {} minutes {} the cluster's; correct it and try again",
-                std::abs(ahead) / 60, ahead > 0 ? "ahead of" : "behind"));
+        return failed_precondition(fmt::format(
+            "this host's clock is {} minutes {} the cluster's; correct it and try again",
+            std::abs(ahead) / 60, ahead > 0 ? "ahead of" : "behind"));
     constexpr std::string_view kEnd = "-----END CERTIFICATE-----\n";
     for (std::size_t at = 0; at < told.certificates.size();) {
         const auto end = told.certificates.find(kEnd, at);

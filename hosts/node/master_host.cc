@@ -29,10 +29,6 @@ namespace {
 
 constexpr const char* kState = "/var/lib/coxswain";
 
-base::Error refused(std::string text) {
-    return {base::Code::kFailedPrecondition, std::move(text)};
-}
-
 // The same from every working directory. A control character could not be put into a unit file.
 base::Result<std::string> absolute_path(const std::string& path, const char* flag) {
     TRY_VOID(check_storable_path(flag, path));
@@ -41,7 +37,7 @@ base::Result<std::string> absolute_path(const std::string& path, const char* fla
 
 base::Status check_port(const std::string& host, std::uint16_t port, const char* flag) {
     if (can_listen(host, port)) return {};
-    return refused(fmt::format(
+    return failed_precondition(fmt::format(
         "{} {} is already in use on {}; stop the process that uses it, or choose another port",
         flag, port, host));
 }
@@ -100,12 +96,12 @@ base::Result<MasterHost> MasterHost::plan(HostOptions o, const std::vector<std::
     TRY_VOID(hosts::check_master_name(o.name));
     for (const char* name : kOwnFiles)
         if (std::error_code ignored; fs::exists(o.directory + "/" + name, ignored))
-            return refused(fmt::format(
+            return failed_precondition(fmt::format(
                 "{}/{} exists: this host is already a control-plane node; run coxctl leave to "
                 "remove it from its cluster, with --force if its setup was interrupted",
                 o.directory, name));
     if (!data_entries(o.state + "/data").empty())
-        return refused(
+        return failed_precondition(
             fmt::format("{}/data is not empty: it contains the data of an earlier control-plane "
                         "node; move it away if it is no longer needed",
                         o.state));
@@ -116,8 +112,7 @@ base::Result<MasterHost> MasterHost::plan(HostOptions o, const std::vector<std::
                 "--address is required: this host has only loopback addresses");
         o.address = *found;
     }
-    if (auto valid = hosts::check_host(o.address); !valid)
-        return valid.error().with_context("--address");
+    TRY_VOID(in_context(hosts::check_host(o.address), "--address"));
     if (!may_be_own(o.address))
         return base::invalid_argument("--address " + o.address + " is not an address of this host");
     const std::string host = listen_address(o.address);
@@ -151,8 +146,7 @@ base::Result<MasterHost> MasterHost::open(const std::string& directory) {
     };
     o.name = config.name;
     // The service can write this file, and root puts these into commands and units.
-    if (auto valid = hosts::check_master_name(o.name); !valid)
-        return valid.error().with_context(file);
+    TRY_VOID(in_context(hosts::check_master_name(o.name), file));
     TRY_VOID(check_storable_path(file + ": data-dir", config.store.data_dir));
     o.state = fs::path(config.store.data_dir).parent_path();
     const auto peer = endpoint(config.store.advertise_peer);
@@ -369,8 +363,9 @@ base::Result<MasterHost> MasterHost::open_for_removal(const std::string& directo
     const std::string state = path == kHostDirectory ? kState : path + "/state";
     // Only that file names another data directory, or the unit of another instance.
     if (!fs::exists(state + "/data/identity", ec) || (has_systemd() && path != kHostDirectory))
-        return refused(path + "/config.yaml is missing or invalid; copy it from another node, " +
-                       "and correct its name, data-dir and addresses");
+        return failed_precondition(
+            path + "/config.yaml is missing or invalid; copy it from another node, " +
+            "and correct its name, data-dir and addresses");
     return MasterHost({.directory = path, .state = state, .name = "this host"});
 }
 

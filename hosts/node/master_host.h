@@ -12,6 +12,7 @@
 #include "hosts/keys/host_files.h"
 #include "hosts/system/daemon.h"
 #include "hosts/settings/config_reader.h"
+#include "hosts/system/errors.h"
 #include "hosts/system/text.h"
 #include "net/tls_files.h"
 

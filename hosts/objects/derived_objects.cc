@@ -159,8 +159,7 @@ base::Status reconcile_derived_objects(const MasterHost& host) {
                        ::fnmatch(name.c_str(), old->host.c_str(), FNM_CASEFOLD) == 0;
             };
             if (!old || std::ranges::any_of(valid, matches)) return text;
-            if (const auto ready = http_get(url + "/readyz", api.tls, api.timeout); !ready)
-                return ready.error().with_context(url);
+            TRY_VOID(in_context(http_get(url + "/readyz", api.tls, api.timeout), url));
             return line.scheme + endpoint.to_string();
         }));
     return {};

@@ -124,8 +124,7 @@ base::Result<Registries> read_registries(const Config& config) {
     Registries out{.proxy = config.workers.registry_proxy,
                    .no_proxy = config.workers.registry_no_proxy};
     if (!config.workers.registries.empty())
-        if (const auto done = read_registries_file(config, &out); !done)
-            return done.error().with_context("registries");
+        TRY_VOID(in_context(read_registries_file(config, &out), "registries"));
     TRY_VOID(out.check());
     return out;
 }

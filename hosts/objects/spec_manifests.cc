@@ -41,9 +41,8 @@ base::Result<std::vector<SpecObject>> read_spec_objects(const Config& config) {
     std::set<std::string> seen;
     for (const std::string& path : config.workers.manifests) {
         const std::string file = "manifests: " + std::filesystem::path(path).filename().string();
-        const auto objects = objects_in_file(config, path);
-        if (!objects) return objects.error().with_context(file);
-        for (int number = 1; const json::value& object : *objects) {
+        TRY(const auto objects, in_context(objects_in_file(config, path), file));
+        for (int number = 1; const json::value& object : objects) {
             for (const std::string_view field : {"/apiVersion", "/kind", "/metadata/name"})
                 if (string_at(object, field).empty())
                     return base::invalid_argument(fmt::format("{}: object {} has no {}", file,

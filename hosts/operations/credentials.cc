@@ -138,9 +138,9 @@ base::Status print_kubeconfig(const MasterHost& host, const KubeconfigRequest& r
     TRY(const net::KeyPair pair, hosts::issue(keyring.users, spec));
     TRY(const auto info, net::parse_certificate(pair.certificate));
     if (keyring.revoked.contains(request.user, "", hosts::Clock::to_time_t(info.not_before)))
-        return base::Error(base::Code::kFailedPrecondition,
-                           "by this host's clock, a revocation of that user also covers a new "
-                           "certificate; coxctl revoke list shows until when");
+        return failed_precondition(
+            "by this host's clock, a revocation of that user also covers a new "
+            "certificate; coxctl revoke list shows until when");
     return print_user_kubeconfig(host.identity(keyring).api_url, hosts::believed(keyring.api_cas()),
                                  pair);
 }

@@ -130,8 +130,7 @@ base::Status add_member(const MasterHost& host, const JoinOptions& options, cons
             return base::invalid_argument("--replace " + options.replaces +
                                           ": the cluster has no such member");
         if (!options.force && is_running(host, *old))
-            return base::Error(
-                base::Code::kFailedPrecondition,
+            return failed_precondition(
                 fmt::format("--replace {0}: that member is running. Run coxctl leave on {0} and "
                             "join without --replace, or add --force",
                             options.replaces));
@@ -139,10 +138,10 @@ base::Status add_member(const MasterHost& host, const JoinOptions& options, cons
         say("removed {} from the cluster", options.replaces);
     } else if (const auto* other = list.find(&ClusterNode::name, host.name())) {
         if (other->peer_url == host.peer_url()) return {};
-        return base::Error(base::Code::kFailedPrecondition,
-                           fmt::format("the cluster already has a member named {0}; choose another "
-                                       "--name, or replace that member with --replace {0}",
-                                       host.name()));
+        return failed_precondition(
+            fmt::format("the cluster already has a member named {0}; choose another "
+                        "--name, or replace that member with --replace {0}",
+                        host.name()));
     }
     pb::MemberAddRequest request;
     request.add_peerurls(host.peer_url());
@@ -262,9 +261,9 @@ base::Result<std::optional<MasterHost>> join_host(const JoinOptions& options) {
     };
     change.finish = [&](const MasterHost& host, bool resumes) -> base::Status {
         if (resumes && was_removed(host))
-            return base::Error(base::Code::kFailedPrecondition,
-                               "its member has been removed meanwhile; run coxctl leave --force "
-                               "here, and join again with a new token");
+            return failed_precondition(
+                "its member has been removed meanwhile; run coxctl leave --force "
+                "here, and join again with a new token");
         TRY_VOID(host.start());
         TRY_VOID(wait_until_known(host));
         TRY_VOID(is_standby ? wait_until_it_follows(host, kReadyTimeout)

@@ -51,16 +51,15 @@ base::Status add_upgrade_hazards(const MasterHost& host, api::Release target, ba
 
 base::Status upgrade_kubernetes(const MasterHost& host, const UpgradeOptions& options) {
     TRY_VOID(host.check_serves_api());
-    const auto target = api::parse_release(options.kubernetes);
-    if (!target) return target.error().with_context("--kubernetes");
+    TRY(const auto target, in_context(api::parse_release(options.kubernetes), "--kubernetes"));
     RolloutOptions rollout{options};
-    rollout.release = *target;
+    rollout.release = target;
     TRY_VOID(roll_out(host, rollout));
     if (options.dry_run) return {};
     TRY_VOID(retry_for(base::Millis(10'000), [&] { return update_kubeadm_config(host); }));
     say("the control plane runs Kubernetes {}; now run coxctl addons upgrade, and upgrade the "
         "kubelets",
-        target->text());
+        target.text());
     return {};
 }
 

@@ -24,9 +24,9 @@ namespace fs = std::filesystem;
 namespace {
 
 base::Error only_node_error() {
-    return {base::Code::kFailedPrecondition,
-            "this is the cluster's only control-plane node; add --delete-cluster to delete it and "
-            "all cluster data. A last snapshot and its key remain on this host"};
+    return failed_precondition(
+        "this is the cluster's only control-plane node; add --delete-cluster to delete it and "
+        "all cluster data. A last snapshot and its key remain on this host");
 }
 
 // The ID of this host's member, or 0 if there is none to remove.
@@ -131,7 +131,7 @@ base::Result<bool> leave_cluster(const MasterHost& host, const LeaveOptions& opt
         const auto members = print_checkup(host.files().directory(), "before this node leaves");
         if (const std::string hazard = stop_hazard(members, host.name());
             !hazard.empty() && !has_quorum_without(members, host.name(), true))
-            return base::Error(base::Code::kFailedPrecondition, hazard);
+            return failed_precondition(hazard);
         if (options.dry_run) TRY_VOID(options.before());
         return fmt::format("remove member {} from the datastore\n", host.name());
     };
@@ -154,9 +154,9 @@ base::Status check_api_remains(const Membership& members, const std::vector<std:
         has_api = has_api || node.serves_api();
     }
     if (has_api || !has_arbiter) return {};
-    return base::Error(base::Code::kFailedPrecondition,
-                       "only an arbiter would remain, and it serves no API; add another "
-                       "control-plane node, or run coxctl leave on the arbiter first");
+    return failed_precondition(
+        "only an arbiter would remain, and it serves no API; add another "
+        "control-plane node, or run coxctl leave on the arbiter first");
 }
 
 base::Status leave_host(const MasterHost& host, const LeaveOptions& options) {

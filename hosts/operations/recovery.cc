@@ -147,10 +147,10 @@ void name_old_members(const std::set<std::string>& urls) {
 base::Status check_quorum_is_lost(const MasterHost& host, const std::set<std::string>& urls) {
     const auto live = urls.empty() ? std::nullopt : find_live_cluster(host, urls, kQuorumTimeout);
     if (!live) return {};
-    return base::Error(base::Code::kFailedPrecondition,
-                       "the cluster has quorum and needs no recovery: it serves at " + *live +
-                           ". To replace a failed node, run coxctl token create --replace NAME on "
-                           "a healthy node, then run the printed command on the new host");
+    return failed_precondition(
+        "the cluster has quorum and needs no recovery: it serves at " + *live +
+        ". To replace a failed node, run coxctl token create --replace NAME on "
+        "a healthy node, then run the printed command on the new host");
 }
 
 const char* recovery_command(const MasterHost& host) {
@@ -185,14 +185,13 @@ base::Status plan_recovery(const MasterHost& host, const RecoveryOptions& flags)
     TRY_VOID(check_replaceable(host.data_dir()));
     if (!flags.force) {
         if (const auto successor = replaced_by(host.data_dir()))
-            return base::Error(base::Code::kFailedPrecondition,
-                               successor->text() +
-                                   ". Recover from a node of that cluster, or add "
-                                   "--force to replace it with this node's data");
+            return failed_precondition(successor->text() +
+                                       ". Recover from a node of that cluster, or add "
+                                       "--force to replace it with this node's data");
         TRY_VOID(check_quorum_is_lost(host, remembered_members(host)));
         const Facts facts = gather_facts(host, {kQuorumTimeout, true});
         if (const std::string hazard = recovery_hazard(facts, host.name()); !hazard.empty())
-            return base::Error(base::Code::kFailedPrecondition, hazard + ", or add --force");
+            return failed_precondition(hazard + ", or add --force");
     }
     if (flags.dry_run)
         fmt::print(
@@ -222,9 +221,9 @@ base::Status prepare_recovery(MasterHost& host, const RecoveryOptions& flags) {
     std::error_code ignored;
     if (host.is_standby() && (kept ? !keyring_in(kept->file)
                                    : !std::filesystem::exists(host.data_dir() + "/db", ignored)))
-        kept = base::Error(base::Code::kFailedPrecondition,
-                           "this standby has not received the cluster's data; restore a snapshot "
-                           "with coxctl restore");
+        kept = failed_precondition(
+            "this standby has not received the cluster's data; restore a snapshot "
+            "with coxctl restore");
     if (kept) say("saved this node's data up to revision {} in {}", kept->revision, kept->file);
     // After an interrupted run, only the host directory names them.
     std::set<std::string> old_members = remembered;
@@ -252,9 +251,8 @@ base::Status check_vip_is_unused(const hosts::Keyring& keyring, std::uint16_t po
         // In another subnet, the VIP is changed after the restore.
         return is_on_link(vip.host) ? check_vip_is_free(vip.host) : base::Status();
     }
-    return base::Error(base::Code::kFailedPrecondition,
-                       "a running cluster serves the VIP " + vip.host +
-                           "; stop its nodes first, or run coxctl restore --in-place on one");
+    return failed_precondition("a running cluster serves the VIP " + vip.host +
+                               "; stop its nodes first, or run coxctl restore --in-place on one");
 }
 
 // The host has its certificates. A copy of a cluster that still serves must not replace it.
@@ -328,8 +326,7 @@ base::Status recover(const RecoveryOptions& flags) {
 base::Status promote(const RecoveryOptions& flags) {
     TRY(const MasterHost host, MasterHost::open(flags.host.directory));
     if (!host.is_standby())
-        return base::Error(
-            base::Code::kFailedPrecondition,
+        return failed_precondition(
             "this host is not a standby; on a surviving control-plane node, use coxctl recover");
     return recover(flags);
 }
@@ -337,13 +334,12 @@ base::Status promote(const RecoveryOptions& flags) {
 base::Status restore(const RecoveryOptions& flags) {
     TRY(const std::string key, given_key(flags.cluster_key));
     TRY(const std::string sealed, keyring_in(flags.file));
-    auto keyring = hosts::open_keyring(sealed, key);
-    if (!keyring) return keyring.error().with_context("--cluster-key");
+    TRY(auto keyring, in_context(hosts::open_keyring(sealed, key), "--cluster-key"));
     TRY(const kvstore::SnapshotSummary summary, verify_snapshot(flags.file));
     HostChange change{"coxctl restore", fmt::format("{} {}", summary.sha256, flags.is_drill)};
     change.plan = [&]() -> base::Result<MasterHost> {
-        TRY(const MasterHost host, MasterHost::plan(flags.host, keyring->settings, ""));
-        TRY_VOID(check_vip_is_unused(*keyring, flags.host.api_port));
+        TRY(const MasterHost host, MasterHost::plan(flags.host, keyring.settings, ""));
+        TRY_VOID(check_vip_is_unused(keyring, flags.host.api_port));
         if (!flags.dry_run) return host;
         fmt::print("write {}\nrestore the data into {}\n{}\n", host.config_file(), host.data_dir(),
                    host.describe_start());
@@ -354,7 +350,7 @@ base::Status restore(const RecoveryOptions& flags) {
         return host;
     };
     change.prepare = [&](const MasterHost& host) -> base::Status {
-        TRY_VOID(host.write(*keyring, key, ""));
+        TRY_VOID(host.write(keyring, key, ""));
         return restore_successor(host, flags);
     };
     return run_recovery(change, flags);

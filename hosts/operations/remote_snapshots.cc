@@ -65,9 +65,8 @@ base::Status with_local_snapshot(RecoveryOptions options, S3Options s3,
         options.file = path_of(*copy);
     }
     if (url.ends_with(".gz")) {
-        auto plain = decompressed(options.file, large_files_directory());
-        if (!plain) return plain.error().with_context(url);
-        copy = std::move(*plain);
+        TRY(auto plain, in_context(decompressed(options.file, large_files_directory()), url));
+        copy = std::move(plain);
         options.file = path_of(*copy);
     }
     base::Status done = run(options);

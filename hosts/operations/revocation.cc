@@ -159,9 +159,9 @@ base::Status revoke_certificates(
 base::Status check_no_workers(const MasterHost& host) {
     TRY(const auto nodes, call_api(host, "GET", "/api/v1/nodes?limit=1"));
     if (array_at(nodes, "/items").empty()) return {};
-    return base::Error(base::Code::kFailedPrecondition,
-                       "this locks out every kubelet and user with a certificate of a revoked CA; "
-                       "read coxctl runbook worker-credentials, then add --force");
+    return failed_precondition(
+        "this locks out every kubelet and user with a certificate of a revoked CA; "
+        "read coxctl runbook worker-credentials, then add --force");
 }
 
 base::Result<std::string> cluster_key_digest(const MasterHost& host) {
@@ -299,10 +299,9 @@ base::Status revoke_kubeconfig(const MasterHost& host, const std::string& file,
     if (source.pem.empty()) {
         TRY(source.pem, base::read_file(source.file));
     }
-    const auto info = net::parse_certificate(source.pem);
-    if (!info) return info.error().with_context(file);
-    TRY_VOID(revoke_certificates(host, info->common_name, options, [&](net::Revocations* list) {
-        return list->add_key(info->public_key);
+    TRY(const auto info, in_context(net::parse_certificate(source.pem), file));
+    TRY_VOID(revoke_certificates(host, info.common_name, options, [&](net::Revocations* list) {
+        return list->add_key(info.public_key);
     }));
     if (!options.dry_run) say("revoked the certificate in {}", file);
     return {};

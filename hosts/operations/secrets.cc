@@ -29,8 +29,7 @@ base::Status check_members_support_encryption(const Target& store) {
                 "cannot check that member {} supports encryption at rest ({}); start or remove it",
                 name, process.error().message));
         if (!process->secret_keys)
-            return base::Error(
-                base::Code::kFailedPrecondition,
+            return failed_precondition(
                 "member " + name + " runs a release without encryption at rest; upgrade it first");
     }
     return {};

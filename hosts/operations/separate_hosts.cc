@@ -63,8 +63,7 @@ base::Status write_process_directory(ProcessDirectory directory,
     directory.add("config.yaml", fmt::format("# Created by coxctl. coxswain {} --help lists the "
                                              "available keys.\n{}",
                                              directory.role, spec_text(directory.config)));
-    if (const auto made = base::make_directories(output, 0700); !made)
-        return made.error().with_context(flag);
+    TRY_VOID(in_context(base::make_directories(output, 0700), flag));
     for (const auto& [name, content] : directory.files)
         TRY_VOID(base::write_file_atomic(fmt::format("{}/{}", output, name), content, 0600));
     return {};
@@ -175,8 +174,7 @@ base::Status plan_store(const MasterHost& host, const ProcessRequest& request,
         place_store(request.name, initial, directory);
         return {};
     }
-    if (const auto valid = hosts::check_host(request.address); !valid)
-        return valid.error().with_context("--address");
+    TRY_VOID(in_context(hosts::check_host(request.address), "--address"));
     TRY(directory->config["join"], store_urls(host));
     place_store(request.name, request.address, directory);
     return {};
@@ -266,9 +264,8 @@ base::Result<hosts::Clock::time_point> add_kubeconfig(const MasterHost& host,
                                                       ProcessDirectory* directory) {
     std::string url = host.identity(keyring).api_url;
     if (!server.empty()) {
-        const auto endpoint = hosts::parse_api_name(server);
-        if (!endpoint) return endpoint.error().with_context("--server");
-        url = https_url(endpoint->host, endpoint->port);
+        TRY(const auto endpoint, in_context(hosts::parse_api_name(server), "--server"));
+        url = https_url(endpoint.host, endpoint.port);
     }
     const char* user =
         directory->role == "scheduler" ? "system:kube-scheduler" : "system:kube-controller-manager";
@@ -292,8 +289,7 @@ base::Result<ProcessDirectory> empty_process_directory(const ProcessRequest& req
         TRY(out.path, full_directory_path("--install-dir", request.install_directory));
     }
     if (request.name.empty()) return out;
-    if (const auto valid = hosts::check_master_name(request.name); !valid)
-        return valid.error().with_context("--name");
+    TRY_VOID(in_context(hosts::check_master_name(request.name), "--name"));
     out.config["name"] = {request.name};
     return out;
 }
@@ -301,10 +297,9 @@ base::Result<ProcessDirectory> empty_process_directory(const ProcessRequest& req
 }  // namespace
 
 base::Status init_separate_cluster(const SeparateClusterOptions& options) {
-    const auto members = initial_members_of(options.stores);
-    if (!members) return members.error().with_context("--store");
+    TRY(const auto members, in_context(initial_members_of(options.stores), "--store"));
     const std::string name = options.name.empty() ? short_host_name() : options.name;
-    const std::string host = initial_host(*members, name);
+    const std::string host = initial_host(members, name);
     if (host.empty())
         return base::invalid_argument("--store has no member " + name +
                                       "; give the name of this host's member with --name");
@@ -312,8 +307,7 @@ base::Status init_separate_cluster(const SeparateClusterOptions& options) {
         return base::invalid_argument("--store: " + host + " is not an address of this host");
     TRY(hosts::Keyring keyring, hosts::make_keyring(hosts::Lifetimes()));
     for (const std::string& api : options.api_names)
-        if (const auto valid = hosts::parse_api_name(api); !valid)
-            return valid.error().with_context("--api-address");
+        TRY_VOID(in_context(hosts::parse_api_name(api), "--api-address"));
     keyring.names = options.api_names;
     if (hosts::api_url(keyring, "").empty())
         return base::invalid_argument("--api-address needs a name without a wildcard");
@@ -324,7 +318,7 @@ base::Status init_separate_cluster(const SeparateClusterOptions& options) {
     ProcessDirectory directory{.role = "store"};
     TRY(directory.path, full_directory_path("--dir", options.directory));
     add_keyring(sealed, cluster_key, &directory);
-    directory.config["initial-cluster"] = *members;
+    directory.config["initial-cluster"] = members;
     directory.config["cluster-token"] = {base::hex_encode(base::random_bytes(8))};
     place_store(name, host, &directory);
     std::error_code ec;

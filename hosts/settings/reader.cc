@@ -6,6 +6,7 @@
 #include <boost/algorithm/string/trim.hpp>
 
 #include "base/check.h"
+#include "hosts/system/errors.h"
 #include "hosts/upstream_flags/table.h"
 
 namespace tools {
@@ -41,8 +42,7 @@ base::Result<Texts> texts_of(const Setting& entry, const Binding& value) {
 // The value of NAME for the one of no-NAME.
 base::Result<Texts> negated(const std::string& key, const Texts& texts) {
     bool is_on = false;
-    if (const auto read = binding::toggle(is_on).read(texts); !read)
-        return read.error().with_context(key);
+    TRY_VOID(in_context(binding::toggle(is_on).read(texts), key));
     return Texts{is_on ? "false" : "true"};
 }
 
@@ -144,8 +144,7 @@ base::Status SettingReader::apply(const SettingDeclaration& setting, const Texts
             return base::invalid_argument(
                 fmt::format("{} excludes {}{}", name, options_.dashes, other));
     CHECK(setting.value.is_list() || values.size() == 1);
-    const auto read = setting.value.read(values);
-    return read ? read : read.error().with_context(name);
+    return in_context(setting.value.read(values), name);
 }
 
 base::Error with_origin(const base::Error& error, const GivenSettings& given) {

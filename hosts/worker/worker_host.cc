@@ -58,15 +58,13 @@ base::Status complete_config(WorkerConfig* config) {
             fmt::format("{:?} is not a DNS name of at most {} characters; pass another --name",
                         config->name, kMaxName));
     for (const std::string& label : config->labels)
-        if (const auto valid = check_node_label(label); !valid)
-            return valid.error().with_context("--node-label");
+        TRY_VOID(in_context(check_node_label(label), "--node-label"));
     std::set<std::string> taints;
     for (const std::string& text : config->taints) {
-        const auto taint = parse_node_taint(text);
-        if (!taint) return taint.error().with_context("--node-taint");
-        if (!taints.insert(taint->key + ":" + taint->effect).second)
+        TRY(const auto taint, in_context(parse_node_taint(text), "--node-taint"));
+        if (!taints.insert(taint.key + ":" + taint.effect).second)
             return base::invalid_argument(
-                fmt::format("--node-taint: {}:{} is given twice", taint->key, taint->effect));
+                fmt::format("--node-taint: {}:{} is given twice", taint.key, taint.effect));
     }
     config->host_directory = normal_directory(config->host_directory);
     for (std::string& directory : config->programs)
@@ -180,9 +178,9 @@ base::Result<WorkerConfig> plan_worker(WorkerConfig config, const ClusterProfile
     for (const std::string& warning : verdict.warnings)
         say("warning: {}", warning);
     if (verdict.errors.empty()) return config;
-    return base::Error(base::Code::kFailedPrecondition,
-                       fmt::format("this host cannot be a worker yet, and was not changed:\n  {}",
-                                   fmt::join(verdict.errors, "\n  ")));
+    return failed_precondition(
+        fmt::format("this host cannot be a worker yet, and was not changed:\n  {}",
+                    fmt::join(verdict.errors, "\n  ")));
 }
 
 base::Status check_worker_address(const std::string& address, const ClusterProfile& cluster) {

@@ -40,9 +40,7 @@ struct Answer {
 base::Result<scheduler::Configuration> configuration_of(const std::string& path) {
     if (path.empty()) return scheduler::default_configuration();
     TRY(const std::string file, base::read_file(path));
-    auto read = scheduler::read_configuration(file);
-    if (!read) return read.error().with_context(path);
-    return read;
+    return in_context(scheduler::read_configuration(file), path);
 }
 
 base::Result<scheduler::Framework> framework_of(const Pod& pod,

@@ -84,9 +84,8 @@ struct Row {
 
 base::Status add_row(const char* what, const std::string& file, std::string_view pem,
                      std::vector<Row>* out) {
-    auto info = net::parse_certificate(pem);
-    if (!info) return info.error().with_context(file);
-    out->push_back({what, file, std::move(*info)});
+    TRY(auto info, in_context(net::parse_certificate(pem), file));
+    out->push_back({what, file, std::move(info)});
     return {};
 }
 
@@ -213,8 +212,7 @@ base::Status replace_external_cas(const MasterHost& host, hosts::Keyring* keyrin
 
 base::Status certs_renew(const MasterHost& host) {
     for (const auto& name : flags.names)
-        if (auto valid = hosts::parse_api_name(name); !valid)
-            return valid.error().with_context("--add-name");
+        TRY_VOID(in_context(hosts::parse_api_name(name), "--add-name"));
     TRY(const Config config, flags.removed_names.empty() ? Config() : host.config());
     for (const auto& name : flags.removed_names)
         if (const auto api = hosts::parse_api_name(name);

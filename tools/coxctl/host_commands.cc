@@ -288,8 +288,7 @@ base::Status init() {
     TRY_VOID(read_worker_flags());
     TRY_VOID(complete_settings());
     for (const auto& name : flags.api_names)
-        if (auto valid = hosts::parse_api_name(name); !valid)
-            return valid.error().with_context("--api-address");
+        TRY_VOID(in_context(hosts::parse_api_name(name), "--api-address"));
     hosts::Keyring keyring;
     HostChange change{kInitCommand,
                       fmt::format("{} {} {}", flags.snapshot, fmt::join(flags.api_names, ","),
@@ -341,8 +340,7 @@ base::Status join() {
 
 // What this host has says that it is elsewhere.
 base::Status move(MasterHost* host) {
-    if (auto valid = hosts::check_host(flags.address); !valid)
-        return valid.error().with_context("--address");
+    TRY_VOID(in_context(hosts::check_host(flags.address), "--address"));
     if (!may_be_own(flags.address))
         return base::invalid_argument("--address " + flags.address +
                                       " is not an address of this host");

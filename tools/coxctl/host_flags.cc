@@ -23,12 +23,10 @@ base::Status check_applies(const std::string& parent, const std::string& name,
                                   parent == "kubeconfig" || command == "revoke user" ||
                                   command == "revoke kubeconfig" || command == "certs status";
     if (role == "store" && needs_only_store) return {};
-    return {base::Error(
-        base::Code::kFailedPrecondition,
-        fmt::format("{} belongs to a separate {} process, and coxctl {} needs {}", directory, role,
-                    command,
-                    needs_only_store ? "a datastore member or a control-plane node"
-                                     : "a control-plane node from coxctl init or coxctl join"))};
+    return failed_precondition(fmt::format(
+        "{} belongs to a separate {} process, and coxctl {} needs {}", directory, role, command,
+        needs_only_store ? "a datastore member or a control-plane node"
+                         : "a control-plane node from coxctl init or coxctl join"));
 }
 
 }  // namespace

@@ -34,9 +34,8 @@ base::Status import_all(const ImportFlags& flags) {
     std::optional<StoreSession> source;
     std::unique_ptr<ImportSource> reader;
     if (flags.snapshot.empty()) {
-        auto from = make_target(flags.from, flags.tls, flags.user);
-        if (!from) return from.error().with_context("--from");
-        source.emplace(*from);
+        TRY(auto from, in_context(make_target(flags.from, flags.tls, flags.user), "--from"));
+        source.emplace(from);
         reader = make_api_source(*source, flags.options.prefix);
     } else {
         TRY(reader, open_snapshot_source(flags.snapshot, flags.options.prefix));

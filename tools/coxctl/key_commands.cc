@@ -140,9 +140,8 @@ base::Status delete_keys() {
 base::Status put_key() {
     pb::PutRequest request;
     if (!key_flags.lease.empty()) {
-        const auto id = lease_id(key_flags.lease);
-        if (!id) return id.error().with_context("--lease");
-        request.set_lease(*id);
+        TRY(const auto id, in_context(lease_id(key_flags.lease), "--lease"));
+        request.set_lease(id);
     }
     request.set_key(key_flags.range.key);
     request.set_value(key_flags.value);

@@ -34,15 +34,14 @@ base::Status follow() {
 }
 
 base::Status status(const MasterHost& host) {
-    if (!host.is_standby())
-        return base::Error(base::Code::kFailedPrecondition, "this host is not a standby");
+    if (!host.is_standby()) return failed_precondition("this host is not a standby");
     TRY(const Lag lag, replaced_by(host.data_dir()) ? Lag{.is_orphaned = true}
                                                     : measure_lag(host, kPatience));
     if (lag.is_orphaned)
-        return base::Error(base::Code::kFailedPrecondition,
-                           "the cluster was recovered or restored, and this standby still "
-                           "replicates the old one. Do not promote it: run coxctl leave --force "
-                           "here, then the command that coxctl token create --standby prints");
+        return failed_precondition(
+            "the cluster was recovered or restored, and this standby still "
+            "replicates the old one. Do not promote it: run coxctl leave --force "
+            "here, then the command that coxctl token create --standby prints");
     const base::Status outcome =
         lag.ahead ? base::Status() : base::unavailable("the cluster is unreachable");
     if (as_json()) {

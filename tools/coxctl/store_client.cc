@@ -140,10 +140,9 @@ base::Result<Target> endpoints_target(const std::vector<std::string>& endpoints,
         if (tls.key.empty()) tls.key = variable("ETCDCTL_KEY");
     }
     if (all_start_with("http://") && !has_flag("--cacert")) tls.ca.clear();
-    auto out = target_at(endpoints, tls);
-    if (!out) return out.error().with_context(source);
+    TRY(auto out, in_context(target_at(endpoints, tls), source));
     if ((common.skips_verify || !common.allows_plaintext) && !all_start_with("http://"))
-        out->tls = tls.client();
+        out.tls = tls.client();
     return out;
 }
 

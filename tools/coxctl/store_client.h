@@ -7,7 +7,7 @@
 #include <string>
 #include <vector>
 
-#include "base/result.h"
+#include "hosts/system/errors.h"
 #include "kvstore/admin/store_call.h"
 #include "tools/coxctl/output.h"
 

@@ -136,12 +136,11 @@ base::Result<apiserver::ApiServerOptions> server_options(const Config& config) {
     options.insecure = config.insecure;
     options.kubelets = kubelet_options(config);
     TRY(options.egress, apiserver::Egress::read(config.api.egress_file));
-    const auto proxy = config.api.proxy().or_environment().proxy();
-    if (!proxy) return proxy.error().with_context("--https-proxy");
-    options.egress.https = *proxy;
+    TRY(const auto proxy, in_context(config.api.proxy().or_environment().proxy(), "--https-proxy"));
+    options.egress.https = proxy;
     if (!options.egress.names.contains("cluster") && !config.store.pod_network.empty())
         options.egress.cluster = pod_tunnel_proxy(config);
-    if (!options.egress.control_plane) options.egress.control_plane = *proxy;
+    if (!options.egress.control_plane) options.egress.control_plane = proxy;
     TRY_VOID(configure_proxy_protocol(config, &options.http));
     options.audit = config.api.audit;
     options.tracing_file = config.api.tracing_file;

@@ -66,9 +66,8 @@ base::Result<Times> snapshot_times(const StoreConfig& c) {
             return base::invalid_argument(std::string(kFlag) + " must be at least 1s");
         return Times([every = *often](auto time) { return std::optional(time + every); });
     }
-    auto schedule = base::Schedule::parse(c.snapshot_schedule);
-    if (!schedule) return schedule.error().with_context(kFlag);
-    return Times([s = *schedule](auto time) { return s.next(time); });
+    TRY(auto schedule, in_context(base::Schedule::parse(c.snapshot_schedule), kFlag));
+    return Times([s = schedule](auto time) { return s.next(time); });
 }
 
 base::Status complete(ConfigReader& reader, Commands commands) {

@@ -6,6 +6,7 @@
 
 #include "hosts/keys/host_files.h"
 #include "hosts/settings/config_reader.h"
+#include "hosts/system/errors.h"
 #include "net/http.h"
 
 namespace tools {

@@ -34,9 +34,8 @@ base::Status check_file(const std::string& path, const char* flag_name) {
 namespace {
 
 base::Status check_address(const std::string& text, const char* flag_name, bool insecure = false) {
-    const auto parsed = net::Endpoint::parse(text);
-    if (!parsed) return parsed.error().with_context(flag_name);
-    if (insecure && !is_loopback(parsed->host))
+    TRY(const auto parsed, in_context(net::Endpoint::parse(text), flag_name));
+    if (insecure && !is_loopback(parsed.host))
         return base::invalid_argument(
             fmt::format("--insecure: {} is {}, which is not a loopback address", flag_name, text));
     return {};
@@ -173,8 +172,7 @@ base::Status check(const ElectionConfig& c) {
 base::Status check(const HollowConfig& c) {
     if (c.count == 0 && c.nodes_file.empty())
         return base::invalid_argument("--count must be at least 1 without --nodes-file");
-    if (const auto selector = api::LabelSelector::parse(c.adopt); !selector)
-        return selector.error().with_context("--adopt");
+    TRY_VOID(in_context(api::LabelSelector::parse(c.adopt), "--adopt"));
     if (c.wire && !(c.stages.empty() && c.kubelet_address.empty() && c.logs_file.empty() &&
                     c.exec_file.empty() && c.port_forward_to.empty()))
         return base::invalid_argument(

@@ -153,11 +153,10 @@ struct RunningControlRole final : ControlRole {
                                       : config.controllers.service_account_private_key;
         if (file.empty()) return {};
         TRY(const std::string pem, base::read_file(file));
-        auto keys = base::JwsKey::read_all(pem);
-        if (!keys) return keys.error().with_context(file);
-        if (!keys->front().can_sign())
+        TRY(auto keys, in_context(base::JwsKey::read_all(pem), file));
+        if (!keys.front().can_sign())
             return base::invalid_argument(file + " contains no private key");
-        options->token_key = keys->front();
+        options->token_key = keys.front();
         return {};
     }
 

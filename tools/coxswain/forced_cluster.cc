@@ -9,6 +9,7 @@
 #include "base/file.h"
 #include "base/log.h"
 #include "hosts/agent/staged_restore.h"
+#include "hosts/system/errors.h"
 #include "kvstore/admin/data_directory.h"
 #include "kvstore/backup/salvage.h"
 
@@ -28,8 +29,7 @@ base::Result<std::optional<kvstore::Salvaged>> save_old_cluster(const std::strin
         return std::optional<kvstore::Salvaged>();
     TRY(const bool has_never_run, is_first_start(directory));
     if (!identity || has_never_run)
-        return base::Error(base::Code::kFailedPrecondition,
-                           "the data directory " + directory + " has no cluster's data");
+        return failed_precondition("the data directory " + directory + " has no cluster's data");
     TRY(auto saved, kvstore::salvage({.directory = directory,
                                       .cluster_id = identity->cluster,
                                       .id = raft::NodeId(identity->id),
@@ -67,8 +67,7 @@ base::Status replace_cluster(RestoreRequest member) {
 }  // namespace
 
 base::Status force_new_cluster(RestoreRequest member) {
-    const base::Status replaced = replace_cluster(std::move(member));
-    return replaced ? replaced : replaced.error().with_context("--force-new-cluster");
+    return in_context(replace_cluster(std::move(member)), "--force-new-cluster");
 }
 
 base::Status forget_forced_cluster(const std::string& data_dir) {

@@ -105,9 +105,7 @@ base::Result<std::shared_ptr<const kvstore::Jwt>> token_signer(const Config& c) 
     if (!c.store.auth_token.starts_with("jwt,"))
         return base::invalid_argument("--auth-token " + c.store.auth_token +
                                       ": expected simple or jwt,OPTIONS");
-    auto jwt = kvstore::Jwt::open(c.store.auth_token.substr(4));
-    if (!jwt) return jwt.error().with_context("--auth-token");
-    return jwt;
+    return in_context(kvstore::Jwt::open(c.store.auth_token.substr(4)), "--auth-token");
 }
 
 // Every setting whose parsing can fail belongs here, so that StoreRole::check() covers it.

@@ -85,22 +85,20 @@ base::Status complete_kube_scheduler(Config* c) {
     const std::string& file = c->election.scheduler_config;
     if (file.empty()) return {};
     TRY(const std::string text, base::read_file(file));
-    const auto settings = api::parse_yaml(text);
-    if (!settings) return settings.error().with_context(file);
+    TRY(const auto settings, in_context(api::parse_yaml(text), file));
     const auto read = [&](std::string_view pointer, std::string* out) {
-        if (std::string value = string_at(*settings, pointer); !value.empty()) *out = value;
+        if (std::string value = string_at(settings, pointer); !value.empty()) *out = value;
     };
     read("/clientConnection/kubeconfig", &c->kubeconfig);
     // Leader election is always on. A second scheduler that turns it off must not take the Lease of
     // the default one.
     std::string& lease = c->election.scheduler_lease;
     read("/leaderElection/resourceName", &lease);
-    if (value_at(*settings, "/leaderElection/leaderElect") != false || lease != "kube-scheduler")
+    if (value_at(settings, "/leaderElection/leaderElect") != false || lease != "kube-scheduler")
         return {};
-    const auto parsed = scheduler::read_configuration(text);
-    if (!parsed) return parsed.error().with_context(file);
+    TRY(const auto parsed, in_context(scheduler::read_configuration(text), file));
     const auto is_default = [](const auto& one) { return one.name == "default-scheduler"; };
-    if (std::ranges::none_of(parsed->profiles, is_default)) lease = parsed->profiles.front().name;
+    if (std::ranges::none_of(parsed.profiles, is_default)) lease = parsed.profiles.front().name;
     return {};
 }
 

@@ -192,9 +192,8 @@ base::Status run_bench(Flags flags) {
     TRY(flags.options.duration, base::parse_duration("--duration", flags.duration));
     std::vector<Datastore> datastores;
     if (!flags.versus.empty()) {
-        auto versus = connect_versus(flags);
-        if (!versus) return versus.error().with_context("--versus");
-        datastores.push_back(std::move(*versus));
+        TRY(auto versus, in_context(connect_versus(flags), "--versus"));
+        datastores.push_back(std::move(versus));
     }
     std::optional<TemporaryCluster> temporary;
     if (!has_named_target()) {
