@@ -240,12 +240,11 @@ base::Result<std::unique_ptr<NodeAgent>> NodeAgent::start(base::Loop& loop, Opti
     TRY(Spec settings, host.settings());
     TRY(Config values, host.config());
     TRY(Spec overrides, read_overrides(options.directory));
-    TRY(auto follower, SpecFollower::open(host, config));
+    TRY(auto follower, SpecFollower::open(host, std::move(config)));
     return std::make_unique<Agent>(
-        loop,
-        RunningNode{std::move(host), std::move(config), std::move(settings), std::move(values),
-                    std::move(overrides), base::hex_encode(base::random_bytes(8)),
-                    std::move(options), std::move(follower)});
+        loop, RunningNode{std::move(host), std::move(settings), std::move(values),
+                          std::move(overrides), base::hex_encode(base::random_bytes(8)),
+                          std::move(options), std::move(follower)});
 }
 
 }  // namespace tools

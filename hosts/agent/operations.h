@@ -16,9 +16,8 @@ namespace tools {
 // As of the server's start. Immutable, except for the follower.
 struct RunningNode {
     MasterHost host;
-    std::string config;  // config.yaml
-    Spec settings;       // with the overrides
-    Config values;       // what those mean
+    Spec settings;  // with the overrides
+    Config values;  // what those mean
     Spec overrides;
     std::string process;  // random
     NodeAgent::Options options;

@@ -5,18 +5,10 @@
 #include "base/bytes.h"
 #include "base/random.h"
 #include "base/sha256.h"
-#include "hosts/system/described_json.h"
 
 namespace hosts {
 
-using tools::json_of;
-using tools::tag_invoke;
-
-BOOST_DESCRIBE_STRUCT(AuthorityAnswer, (), (certificates, time))
-BOOST_DESCRIBE_STRUCT(JoinRequest, (), (token, name, addresses, request))
 BOOST_DESCRIBE_STRUCT(JoinAnswer, (), (certificate, cluster_key, keyring, stores))
-BOOST_DESCRIBE_STRUCT(JoinToken::Use, (), (name, key))
-BOOST_DESCRIBE_STRUCT(JoinToken, (), (id, digest, uses, used))
 
 namespace {
 
@@ -38,16 +30,8 @@ std::string digest_of(std::string_view secret) {
 
 }  // namespace
 
-std::string encode(const AuthorityAnswer& a) {
-    return json_of(a);
-}
-
 base::Result<AuthorityAnswer> decode_authority(std::string_view text) {
     return decode<AuthorityAnswer>(text, "CA response from the control plane");
-}
-
-std::string encode(const JoinRequest& r) {
-    return json_of(r);
 }
 
 base::Result<JoinRequest> decode_join_request(std::string_view text) {
@@ -55,8 +39,8 @@ base::Result<JoinRequest> decode_join_request(std::string_view text) {
 }
 
 std::string encode(const JoinAnswer& a) {
-    return json_of(JoinAnswer{a.certificate, base::base64_encode(a.cluster_key),
-                              base::base64_encode(a.keyring), a.stores});
+    return tools::json_of(JoinAnswer{a.certificate, base::base64_encode(a.cluster_key),
+                                     base::base64_encode(a.keyring), a.stores});
 }
 
 base::Result<JoinAnswer> decode_join_answer(std::string_view text) {
@@ -83,10 +67,6 @@ NewToken make_token(int uses) {
     out.token.uses = uses;
     out.text = out.token.id + "." + secret;
     return out;
-}
-
-std::string encode(const JoinToken& t) {
-    return json_of(t);
 }
 
 base::Result<JoinToken> decode_token(std::string_view text) {

@@ -12,7 +12,7 @@
 #include <string_view>
 #include <vector>
 
-#include "base/result.h"
+#include "hosts/system/described_json.h"
 
 namespace hosts {
 
@@ -39,10 +39,12 @@ struct JoinAnswer {
     std::vector<std::string> stores;  // client URLs of the store, one at least
 };
 
+using tools::tag_invoke;
+BOOST_DESCRIBE_STRUCT(AuthorityAnswer, (), (certificates, time))
+BOOST_DESCRIBE_STRUCT(JoinRequest, (), (token, name, addresses, request))
+
 // InvalidArgument for text that is another message, or none.
-std::string encode(const AuthorityAnswer& answer);
-std::string encode(const JoinRequest& request);
-std::string encode(const JoinAnswer& answer);
+std::string encode(const JoinAnswer& answer);  // for the others, use tools::json_of()
 base::Result<AuthorityAnswer> decode_authority(std::string_view text);
 base::Result<JoinRequest> decode_join_request(std::string_view text);
 base::Result<JoinAnswer> decode_join_answer(std::string_view text);
@@ -63,6 +65,8 @@ struct JoinToken {
     };
     std::vector<Use> used;
 };
+BOOST_DESCRIBE_STRUCT(JoinToken::Use, (), (name, key))
+BOOST_DESCRIBE_STRUCT(JoinToken, (), (id, digest, uses, used))
 
 inline constexpr std::string_view kTokenPrefix = "/coxswain/tokens/";
 inline constexpr std::string_view kKeyringKey = "/coxswain/keyring";
@@ -73,7 +77,6 @@ struct NewToken {
     std::string text;
 };
 NewToken make_token(int uses);
-std::string encode(const JoinToken& token);
 base::Result<JoinToken> decode_token(std::string_view text);
 // The ID in "ID.SECRET"; InvalidArgument when it is none.
 base::Result<std::string> token_id(std::string_view text);

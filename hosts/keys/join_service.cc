@@ -76,7 +76,7 @@ base::Awaitable<void> JoinService::serve(std::shared_ptr<net::Exchange> exchange
         if (!certificates)
             co_return exchange->respond(net::Response::of(500, certificates.error().message));
         answer.certificates = std::move(*certificates);
-        auto response = net::Response::of(200, encode(answer), kJson);
+        auto response = net::Response::of(200, tools::json_of(answer), kJson);
         response.headers.add(kServedByHeader, served_by(options_.stores.front()));
         co_return exchange->respond(std::move(response));
     }
@@ -140,7 +140,7 @@ base::Task<void> JoinService::use_token(JoinRequest request) {
         by.name = request.name;
         by.key = base::hex_encode(base::sha256(request.request));
         CO_TRY_VOID(use(&token, request.token, std::move(by)));
-        pb::TxnRequest txn = put_at(found.kvs(0).mod_revision(), key, encode(token));
+        pb::TxnRequest txn = put_at(found.kvs(0).mod_revision(), key, tools::json_of(token));
         CO_TRY(const auto done, co_await store_->txn(std::move(txn)));
         if (done.succeeded()) co_return base::Status();
     }

@@ -27,6 +27,7 @@
 #include "hosts/local/port_reservation.h"
 #include "hosts/settings/role_serving.h"
 #include "hosts/settings/settings.h"
+#include "hosts/system/remove_tree.h"
 #include "kvstore/admin/member_id.h"
 #include "net/pki.h"
 #include "net/tls_files.h"
@@ -60,12 +61,6 @@ bool creates_service_accounts(const std::string& file) {
         return words.contains(name) || words.contains(name + "-controller");
     };
     return has("serviceaccount") || (has("*") && !has("-serviceaccount"));
-}
-
-// The same with and without a slash at the end: the members' ids are made of it.
-std::string full_path(const std::string& directory) {
-    const auto path = std::filesystem::absolute(directory).lexically_normal();
-    return path.has_filename() ? path : path.parent_path();
 }
 
 // Earlier releases did not record a cluster's directory, but its first member's settings name it.
@@ -155,7 +150,7 @@ base::Result<Cluster> Cluster::create(const ClusterOptions& options) {
     for (int i = 0; i < options.hollow_nodes; ++i)
         if (!options.shaped_nodes.contains(fmt::format("hollow-node-{}", i)))
             ++cluster.options_.hollow_nodes;
-    cluster.options_.directory = full_path(options.directory);
+    cluster.options_.directory = normal_directory(options.directory);  // the IDs are made of it
     TRY_VOID(check_storable_path("--cluster", cluster.options_.directory));
     TRY_VOID(base::make_directories(cluster.options_.directory, 0700));
     cluster.origin_ = cluster.options_.directory;
@@ -348,7 +343,7 @@ base::Result<Cluster> Cluster::open(const std::string& directory) {
 
 base::Result<Cluster> Cluster::open_even_if_moved(const std::string& directory) {
     ClusterOptions options;
-    options.directory = full_path(directory);
+    options.directory = normal_directory(directory);
     auto text = base::read_file(options.directory + "/cluster.yaml");
     if (!text)
         return base::not_found("--cluster " + directory +

@@ -104,7 +104,7 @@ base::Result<std::string> make_join_line(const MasterHost& host, int uses,
     const hosts::NewToken made = hosts::make_token(uses);
     TRY(const auto granted, store.call(hosts::lease_of(life.count())));
     const std::string key = std::string(hosts::kTokenPrefix) + made.token.id;
-    TRY_VOID(store.call(hosts::put_of(key, encode(made.token), granted.id())));
+    TRY_VOID(store.call(hosts::put_of(key, json_of(made.token), granted.id())));
     TRY(const std::string arguments, join_arguments(host, made.text, life));
     return fmt::format("coxctl {} {}", command, arguments);
 }

@@ -60,8 +60,7 @@ base::Result<hosts::JoinAnswer> ask(const MasterHost& host, const std::string& a
     net::ClientTls tls;
     tls.ca = net::PemSource::from_text(authority);
     const auto send = [&] {
-        return http_call(api + std::string(hosts::kJoinPath), tls, kCallTimeout,
-                         hosts::encode(request));
+        return http_call(api + std::string(hosts::kJoinPath), tls, kCallTimeout, json_of(request));
     };
     // Just after a CA rotation, the listener presents its previous certificate until it reloads.
     TRY(const net::Response answer,

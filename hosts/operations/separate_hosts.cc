@@ -18,6 +18,7 @@
 #include "hosts/node/host_store.h"
 #include "hosts/settings/settings.h"
 #include "hosts/system/own_address.h"
+#include "hosts/system/remove_tree.h"
 #include "hosts/system/retry.h"
 #include "hosts/system/shell.h"
 #include "kvstore/proto/rpc.pb.h"
@@ -44,8 +45,7 @@ struct ProcessDirectory {
 base::Result<std::string> full_directory_path(const char* flag, const std::string& directory) {
     if (directory.empty()) return base::invalid_argument(fmt::format("{} must not be empty", flag));
     TRY_VOID(check_storable_path(flag, directory));
-    const auto path = std::filesystem::absolute(directory).lexically_normal();
-    return (path.has_filename() ? path : path.parent_path()).string();
+    return normal_directory(directory);
 }
 
 base::Status write_process_directory(ProcessDirectory directory,

@@ -8,6 +8,11 @@
 
 namespace tools {
 
+// Absolute and normalized, so the same with and without a slash at the end. Links stay.
+inline std::string normal_directory(const std::string& path) {
+    return (std::filesystem::absolute(path) / "").lexically_normal().parent_path();
+}
+
 // Sorted. None if the directory is missing.
 std::vector<std::filesystem::path> entries_of(const std::filesystem::path& directory);
 

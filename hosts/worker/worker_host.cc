@@ -43,10 +43,6 @@ Daemon worker_daemon() {
     return {"coxctl worker", kWorkerState};
 }
 
-std::string normal_directory(const std::string& path) {
-    return (fs::absolute(path) / "").lexically_normal().parent_path();
-}
-
 base::Status complete_config(WorkerConfig* config) {
     if (::geteuid() != 0) return base::invalid_argument("a worker needs root; use sudo");
     if (::access(kWorkerConfig, F_OK) == 0)

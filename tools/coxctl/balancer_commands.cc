@@ -27,10 +27,7 @@ struct Flags {
     std::vector<std::string> balancers;
     std::string patience;
     std::optional<std::string> user;
-    std::string floating;
-    std::string interface = "eth0";
-    int priority = 100;
-    int router_id = KeepalivedOptions().router_id;
+    KeepalivedOptions vrrp{.interface = "eth0"};
     std::string socket = kHaproxySocket;
 } flags;
 
@@ -91,13 +88,9 @@ base::Status print_haproxy_config() {
 }
 
 base::Status print_keepalived_config() {
-    TRY_VOID(check_word("--address", flags.floating, ".:/"));
-    TRY_VOID(check_word("--interface", flags.interface, "-_.:@"));
-    KeepalivedOptions options;
-    options.router_id = flags.router_id;
-    options.address = flags.floating;
-    options.interface = flags.interface;
-    options.priority = flags.priority;
+    KeepalivedOptions options = flags.vrrp;
+    TRY_VOID(check_word("--address", options.address, ".:/"));
+    TRY_VOID(check_word("--interface", options.interface, "-_.:@"));
     options.on_arrival =
         shell_word(std::filesystem::read_symlink("/proc/self/exe").string()) + " wake-clients";
     fmt::print("{}", keepalived_config(options));
@@ -160,17 +153,17 @@ void add_balancer_commands(CLI::App& app) {
                                     "between two load balancer hosts.",
                                     print_keepalived_config);
     keepalived
-        ->add_option("--address", flags.floating,
+        ->add_option("--address", flags.vrrp.address,
                      "Virtual IP with its prefix length, such as 10.0.0.9/24.")
         ->required();
     keepalived
-        ->add_option("--interface", flags.interface,
+        ->add_option("--interface", flags.vrrp.interface,
                      "Network interface that carries the virtual IP.")
         ->capture_default_str();
-    add_number(keepalived, "--priority", flags.priority,
+    add_number(keepalived, "--priority", flags.vrrp.priority,
                "VRRP priority. The healthy host with the highest priority holds the virtual IP.", 1,
                254);
-    add_number(keepalived, "--router-id", flags.router_id,
+    add_number(keepalived, "--router-id", flags.vrrp.router_id,
                "VRRP router ID. It must differ between clusters on one network segment.", 1, 255);
     file_command(app, "wake-clients",
                  "Make the clients of the failed load balancer reconnect. Keepalived runs this "
