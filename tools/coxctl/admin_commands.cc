@@ -230,9 +230,7 @@ void add_admin_commands(CLI::App& app) {
     store_command(app, "defrag",
                   "Defragment the database of every member to release unused disk space.",
                   defragment);
-    auto* alarm =
-        app.add_subcommand("alarm", "List and disarm datastore alarms.");
-    alarm->require_subcommand(1);
+    auto* alarm = add_group(app, "alarm", "List and disarm datastore alarms.");
     store_command(*alarm, "list", "List the active alarms.", [] { return alarms(false); });
     store_command(*alarm, "disarm", "Disarm all active alarms.", [] { return alarms(true); });
 }

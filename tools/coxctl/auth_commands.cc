@@ -275,10 +275,10 @@ base::Status print_auth_status() {
 
 void add_user_commands(CLI::App& app) {
     AuthFlags& flags = auth_flags;
-    auto* group = app.add_subcommand("user", "Manage datastore users.")->require_subcommand(1);
+    auto* group = add_group(app, "user", "Manage datastore users.");
     const auto add = [&](const char* name, const char* help, base::Status (*run)()) {
         auto* command = etcdctl_command(*group, name, help, run);
-        command->add_option("name", flags.user, "Name of the user.")->required();
+        add_required(command, "name", flags.user, "Name of the user.");
         return command;
     };
     auto* create = add("add", "Create a user. The name may be followed by :password.", add_user);
@@ -298,15 +298,15 @@ void add_user_commands(CLI::App& app) {
     for (auto* command :
          {add("grant-role", "Grant a role to a user.", grant_role)->alias("grant"),
           add("revoke-role", "Revoke a role from a user.", revoke_role)->alias("revoke")})
-        command->add_option("role", flags.role, "Name of the role.")->required();
+        add_required(command, "role", flags.role, "Name of the role.");
 }
 
 void add_role_commands(CLI::App& app) {
     AuthFlags& flags = auth_flags;
-    auto* group = app.add_subcommand("role", "Manage datastore roles.")->require_subcommand(1);
+    auto* group = add_group(app, "role", "Manage datastore roles.");
     const auto add = [&](const char* name, const char* help, base::Status (*run)()) {
         auto* command = etcdctl_command(*group, name, help, run);
-        command->add_option("name", flags.role, "Name of the role.")->required();
+        add_required(command, "name", flags.role, "Name of the role.");
         return command;
     };
     add("add", "Create a role.", add_role);
@@ -327,8 +327,7 @@ void add_role_commands(CLI::App& app) {
 }  // namespace
 
 void add_auth_commands(CLI::App& app) {
-    auto* group = app.add_subcommand("auth", "Turn datastore authentication on or off.");
-    group->require_subcommand(1);
+    auto* group = add_group(app, "auth", "Turn datastore authentication on or off.");
     etcdctl_command(*group, "enable",
                     "Turn authentication on. The user root must exist, and gets the role root.",
                     enable_auth);

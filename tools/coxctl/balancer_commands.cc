@@ -110,13 +110,11 @@ void add_sync_command(CLI::App& app) {
                               "On a load balancer, update HAProxy's servers if the control-plane "
                               "nodes have changed.",
                               [] { return sync_haproxy(options); });
-    sync->add_option("file", options.file, "Path of haproxy.cfg.")->capture_default_str();
-    sync->add_option("--kubeconfig", options.kubeconfig,
-                     "Kubeconfig with a client certificate of the group coxswain:load-balancers.")
-        ->required()
+    add_text(sync, "file", options.file, "Path of haproxy.cfg.");
+    add_required(sync, "--kubeconfig", options.kubeconfig,
+                 "Kubeconfig with a client certificate of the group coxswain:load-balancers.")
         ->check(CLI::ExistingFile);
-    sync->add_option("--reload", options.reload, "Shell command that reloads HAProxy.")
-        ->capture_default_str();
+    add_text(sync, "--reload", options.reload, "Shell command that reloads HAProxy.");
     sync->add_flag("--force", options.force,
                    "Do not check the new file with haproxy -c, for an HAProxy that needs further "
                    "files or flags.");
@@ -152,14 +150,10 @@ void add_balancer_commands(CLI::App& app) {
                                     "Print a Keepalived configuration that fails a virtual IP over "
                                     "between two load balancer hosts.",
                                     print_keepalived_config);
-    keepalived
-        ->add_option("--address", flags.vrrp.address,
-                     "Virtual IP with its prefix length, such as 10.0.0.9/24.")
-        ->required();
-    keepalived
-        ->add_option("--interface", flags.vrrp.interface,
-                     "Network interface that carries the virtual IP.")
-        ->capture_default_str();
+    add_required(keepalived, "--address", flags.vrrp.address,
+                 "Virtual IP with its prefix length, such as 10.0.0.9/24.");
+    add_text(keepalived, "--interface", flags.vrrp.interface,
+             "Network interface that carries the virtual IP.");
     add_number(keepalived, "--priority", flags.vrrp.priority,
                "VRRP priority. The healthy host with the highest priority holds the virtual IP.", 1,
                254);

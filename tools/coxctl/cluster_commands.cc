@@ -256,9 +256,8 @@ void add_start_flags(CLI::App* app, StartFlags& flags) {
     app->add_flag("--foreground", flags.foreground,
                   "Print \"the cluster is ready\", and keep running. The cluster stops when this "
                   "process ends.");
-    app->add_option("-o,--output", flags.format, "Output format: text, or the json of status.")
-        ->check(CLI::IsMember({"text", "json"}))
-        ->capture_default_str();
+    add_text(app, "-o,--output", flags.format, "Output format: text, or the json of status.",
+             {"text", "json"});
 }
 
 std::vector<std::string> g_command;  // of run
@@ -310,9 +309,7 @@ int take_cluster_run_command(int argc, char** argv) {
 }
 
 void add_cluster_commands(CLI::App& app) {
-    auto* cluster =
-        app.add_subcommand("cluster", "Run a local cluster as processes on this machine.");
-    cluster->require_subcommand(1);
+    auto* cluster = add_group(app, "cluster", "Run a local cluster as processes on this machine.");
     // CLI11 keeps references: these live as long as the process.
     static StartFlags flags;
     static ClusterOptions& options = flags.options;
@@ -354,8 +351,7 @@ void add_cluster_commands(CLI::App& app) {
     auto* clone_command = command(
         "clone", "Start an independent copy of a running or stopped cluster, on ports of its own.",
         clone);
-    clone_command->add_option("--to", destination, "Empty or new directory for the copy.")
-        ->required();
+    add_required(clone_command, "--to", destination, "Empty or new directory for the copy.");
     clone_command->add_option("--base-port", options.base_port,
                               "First port of the copy's range. Default: free ports are chosen.");
     add_start_flags(clone_command, flags);
@@ -372,9 +368,8 @@ void add_cluster_commands(CLI::App& app) {
                     TRY(const Cluster opened, Cluster::open(options.directory));
                     return print_cluster_status(opened, format == "json");
                 });
-    status_command->add_option("-o,--output", format, "Output format: table or json.")
-        ->check(CLI::IsMember({"table", "json"}))
-        ->capture_default_str();
+    add_text(status_command, "-o,--output", format, "Output format: table or json.",
+             {"table", "json"});
 
     auto member_command = [&](const char* name, const char* help, auto run) {
         command(name, help, run)

@@ -25,8 +25,7 @@ void add_credential_commands(CLI::App& app) {
         ->add_option("id", argument, "ID of the token, or the whole token.")
         ->required();
 
-    auto* kubeconfig =
-        app.add_subcommand("kubeconfig", "Issue credentials for the Kubernetes API.");
+    auto* kubeconfig = add_group(app, "kubeconfig", "Issue credentials for the Kubernetes API.");
     const auto issue = []() -> base::Status {
         if (!local_cluster_directory().empty()) {
             TRY(const Cluster cluster, open_local_cluster());
@@ -35,26 +34,24 @@ void add_credential_commands(CLI::App& app) {
         TRY(const MasterHost host, MasterHost::open(host_directory()));
         return print_kubeconfig(host, request);
     };
-    auto* create = host_command(*kubeconfig->require_subcommand(1), "create",
+    auto* create = host_command(*kubeconfig, "create",
                                 "Print a kubeconfig with a new client certificate.", issue);
     add_cluster_option(create);
-    create->add_option("--user", request.user, "Name of the user.")->required();
+    add_required(create, "--user", request.user, "Name of the user.");
     create->add_option("--group", request.groups, "Group of the user. Repeat it for several.");
-    create->add_option("--ttl", request.ttl, "Lifetime of the certificate, as a duration.")
-        ->capture_default_str();
+    add_text(create, "--ttl", request.ttl, "Lifetime of the certificate, as a duration.");
 
-    auto* revoke =
-        app.add_subcommand("revoke", "Lock out leaked credentials.")->require_subcommand(1);
+    auto* revoke = add_group(app, "revoke", "Lock out leaked credentials.");
     node_command(*revoke, "list", "List the revoked users, certificates and CAs.",
                  [](const auto& host) { return print_revocations(host, as_json()); });
     auto* file =
         node_command(*revoke, "kubeconfig", "Revoke the client certificate of a kubeconfig.",
                      [](const auto& host) { return revoke_kubeconfig(host, argument, options); });
-    file->add_option("file", argument, "Path of the kubeconfig.")->required();
+    add_required(file, "file", argument, "Path of the kubeconfig.");
     auto* user = node_command(
         *revoke, "user", "Revoke all client certificates that were issued to a user until now.",
         [](const auto& host) { return revoke_user(host, argument, options); });
-    user->add_option("name", argument, "Name of the user.")->required();
+    add_required(user, "name", argument, "Name of the user.");
     const auto replace = [](const auto& host) { return revoke_keys(host, lost, options); };
     auto* cas = node_command(*revoke, "old-cas",
                              "Stop trusting all but the newest CAs. All members restart.",

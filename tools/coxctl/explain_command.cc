@@ -158,7 +158,7 @@ void add_explain_command(CLI::App& app) {
                                  "Show, for each node, why a pod does not fit or how the "
                                  "scheduler's plugins score the node.",
                                  [] { return explain(flags); });
-    command->add_option("pod", flags.pod, "Name of the pod.")->required();
+    add_required(command, "pod", flags.pod, "Name of the pod.");
     command->add_option(
         "-n,--namespace", flags.namespace_name,
         "Namespace of the pod. Default: the namespace of the kubeconfig's current context.");

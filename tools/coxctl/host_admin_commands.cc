@@ -287,17 +287,15 @@ base::Status secrets_status() {
 }  // namespace
 
 void add_host_admin_commands(CLI::App& app) {
-    auto* token = app.add_subcommand(
-        "token",
+    auto* token = add_group(
+        app, "token",
         "Manage the tokens with which control-plane nodes, standbys and worker nodes join.");
-    token->require_subcommand(1);
     auto* create = node_command(
         *token, "create", "Create a join token and print the command to run on the joining host.",
         create_token);
     add_number(create, "--uses", flags.uses, "Number of hosts that can join with the token.", 1,
                99);
-    create->add_option("--ttl", flags.life, "Lifetime of the token, as a duration such as 1h.")
-        ->capture_default_str();
+    add_text(create, "--ttl", flags.life, "Lifetime of the token, as a duration such as 1h.");
 
     create->add_option("--replace", flags.replaces,
                        "Name of the failed control-plane node that the joining host replaces.");
@@ -321,9 +319,8 @@ void add_host_admin_commands(CLI::App& app) {
                    "Create a token for an arbiter, a small host that only votes in the datastore.")
         ->excludes("--standby", "--node", "--worker");
 
-    auto* certs = app.add_subcommand(
-        "certs", "Inspect and renew the certificates of this control-plane node.");
-    certs->require_subcommand(1);
+    auto* certs =
+        add_group(app, "certs", "Inspect and renew the certificates of this control-plane node.");
     add_cluster_option(host_command(*certs, "status",
                                     "List the certificates with their purposes and expiry dates.",
                                     certs_status));
@@ -348,8 +345,7 @@ void add_host_admin_commands(CLI::App& app) {
                     "Let --external-ca drop a trusted CA, or --remove-name the VIP.");
     add_dry_run_flag(renew, &flags.dry_run);
 
-    auto* secrets = app.add_subcommand("secrets", "Manage the encryption of Secrets at rest.");
-    secrets->require_subcommand(1);
+    auto* secrets = add_group(app, "secrets", "Manage the encryption of Secrets at rest.");
     add_cluster_option(host_command(*secrets, "status",
                                     "Show the current key and how the Secrets are stored.",
                                     secrets_status));

@@ -204,7 +204,7 @@ void add_key_commands(CLI::App& app) {
     list->add_option("--rev", flags.revision, "Read at this revision.");
 
     auto* put = etcdctl_command(app, "put", "Write a key.", put_key);
-    put->add_option("key", flags.range.key, "Key to write.")->required();
+    add_required(put, "key", flags.range.key, "Key to write.");
     auto* value = put->add_option(
         "value", flags.value, "Value to write. Without it, or with -, standard input is the value.");
     put->add_option("--lease", flags.lease, "Hexadecimal ID of the lease to attach the key to.");

@@ -127,10 +127,10 @@ void add_lease_commands(CLI::App& app) {
     static std::int64_t ttl = 0;
     static std::string text;
     static bool with_keys = false, once = false;
-    auto* group = app.add_subcommand("lease", "Manage datastore leases.")->require_subcommand(1);
+    auto* group = add_group(app, "lease", "Manage datastore leases.");
     const auto add = [&](const char* name, const char* help, base::Status (*run)()) {
         auto* command = etcdctl_command(*group, name, help, run);
-        command->add_option("id", text, "Hexadecimal lease ID.")->required();
+        add_required(command, "id", text, "Hexadecimal lease ID.");
         return command;
     };
     etcdctl_command(*group, "grant", "Create a lease.", [] { return grant_lease(ttl); })

@@ -241,7 +241,7 @@ void add_lock_command(CLI::App& app) {
         "Wait for a lock, and hold it while a command runs, or until interrupted. The exit code is "
         "the command's.",
         [] { return lock_and_run(flags); });
-    command->add_option("name", flags.name, "Name of the lock.")->required();
+    add_required(command, "name", flags.name, "Name of the lock.");
     command->add_option("command", flags.program,
                         "Command to run, after -- if it has flags. It gets ETCD_LOCK_KEY and "
                         "ETCD_LOCK_REV, and SIGTERM if the lock is lost.");

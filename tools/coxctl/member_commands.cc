@@ -183,8 +183,7 @@ base::Status members_change() {
 }  // namespace
 
 void add_member_commands(CLI::App& app) {
-    auto* member = app.add_subcommand("member", "Manage the members of the datastore.");
-    member->require_subcommand(1);
+    auto* member = add_group(app, "member", "Manage the members of the datastore.");
     store_command(*member, "list", "List the members.", member_list);
     const auto add_change = [member](const char* name, const char* help, base::Status (*run)()) {
         auto* command = store_command(*member, name, help, run);
@@ -203,8 +202,8 @@ void add_member_commands(CLI::App& app) {
     for (auto* command :
          {update, add_change("remove", "Remove a member.", member_remove),
           add_change("promote", "Promote a learner to a voting member.", member_promote)})
-        command->add_option("member", member_flags.member, "Name or hexadecimal ID of the member.")
-            ->required();
+        add_required(command, "member", member_flags.member,
+                     "Name or hexadecimal ID of the member.");
     add_list(update, "--peer-urls", member_flags.urls, "New peer URLs of the member.")->required();
     auto* joint = add_change("change", "Promote and remove several members in one atomic change.",
                              members_change);

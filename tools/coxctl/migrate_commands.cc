@@ -13,9 +13,8 @@ void add_migrate_commands(CLI::App& app) {
     const auto add = [](CLI::App& parent, const char* name, const char* help,
                         std::function<base::Status()> run) {
         auto* sub = host_command(parent, name, help, std::move(run), &options.host.directory);
-        sub->add_option("--kubernetes-dir", options.kubernetes_dir, "Directory of kubeadm's files.")
-            ->envname("COXSWAIN_KUBERNETES_DIR")
-            ->capture_default_str();
+        add_text(sub, "--kubernetes-dir", options.kubernetes_dir, "Directory of kubeadm's files.")
+            ->envname("COXSWAIN_KUBERNETES_DIR");
         return sub;
     };
     auto* move =
@@ -34,9 +33,7 @@ void add_migrate_commands(CLI::App& app) {
                      "Return to kubeadm's control plane, with all data. Run it on every node.",
                      [] { return roll_back_migration(options); });
     for (auto* sub : {check, back})
-        sub->add_option("--etcdutl", options.etcdutl,
-                        "Program that restores etcd's data directory.")
-            ->capture_default_str();
+        add_text(sub, "--etcdutl", options.etcdutl, "Program that restores etcd's data directory.");
     back->add_flag("--force", options.force, "Proceed although revoked certificates become valid.");
 }
 

@@ -61,8 +61,7 @@ void add_upgrade_command(CLI::App& app, OperationFlags& given) {
 
 void add_addon_commands(CLI::App& app, OperationFlags& given) {
     AddonOptions& options = given.addons;
-    auto* addons = app.add_subcommand("addons", "Install and upgrade kube-proxy and CoreDNS.");
-    addons->require_subcommand(1);
+    auto* addons = add_group(app, "addons", "Install and upgrade kube-proxy and CoreDNS.");
     const auto add = [&](const char* name, const char* help, auto* run) {
         auto* sub = node_command(*addons, name, help,
                                  [&options, run](const auto& host) { return run(host, options); });
@@ -130,9 +129,8 @@ base::Status end_operation(const MasterHost& host, const RolloutOptions& options
 }
 
 void add_config_commands(CLI::App& app, OperationFlags& given) {
-    auto* config = app.add_subcommand(
-        "config", "Manage the settings and files that all control-plane nodes share.");
-    config->require_subcommand(1);
+    auto* config = add_group(app, "config",
+                             "Manage the settings and files that all control-plane nodes share.");
     node_command(*config, "get",
                  "Print the cluster specification, including any secrets in its files.",
                  [](const MasterHost& host) { return print_spec(host, as_json()); });
@@ -155,11 +153,10 @@ void add_config_commands(CLI::App& app, OperationFlags& given) {
                       "for those that may differ between nodes.");
     }
     auto* rollout =
-        app.add_subcommand("rollout",
-                           "End an interrupted coxctl config apply, restart --all, upgrade "
-                           "--kubernetes, restore, revoke or secrets, or this host's init, join or "
-                           "recovery.");
-    rollout->require_subcommand(1);
+        add_group(app, "rollout",
+                  "End an interrupted coxctl config apply, restart --all, upgrade "
+                  "--kubernetes, restore, revoke or secrets, or this host's init, join or "
+                  "recovery.");
     const auto add_ending = [&](const char* name, const char* help, bool resumes) {
         const auto run = [&given, resumes](const MasterHost& host) {
             given.rollout.resumes = resumes;

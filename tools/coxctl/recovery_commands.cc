@@ -111,7 +111,7 @@ void add_recovery_commands(CLI::App& app) {
         "Restore a snapshot: of a lost cluster, with this host as its first control-plane node, or "
         "with --in-place into the running cluster.",
         restore_command);
-    again->add_option("file", flags.file, "Path or s3:// URL of the snapshot.")->required();
+    add_required(again, "file", flags.file, "Path or s3:// URL of the snapshot.");
     again->add_option(
         "--cluster-key", flags.cluster_key,
         "Path of cluster.key from any node of the lost cluster, or the contents of that file.");

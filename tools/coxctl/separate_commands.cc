@@ -46,7 +46,7 @@ void add_separate_issue(CLI::App& parent) {
     issue->add_option("role", request.role, "The command of coxswain that the process runs.")
         ->check(CLI::IsMember({"store", "apiserver", "controllers", "scheduler"}))
         ->required();
-    issue->add_option("--to", request.output, "Empty or new directory to write.")->required();
+    add_required(issue, "--to", request.output, "Empty or new directory to write.");
     issue->add_option("--name", request.name,
                       "Name of the process. It is required for a datastore member.");
     issue->add_option("--address", request.address,
@@ -64,9 +64,8 @@ void add_separate_issue(CLI::App& parent) {
 }  // namespace
 
 void add_separate_commands(CLI::App& app) {
-    CLI::App* separate = app.add_subcommand(
-        "separate", "Set up the control plane's components as separate processes on hosts.");
-    separate->require_subcommand(1);
+    CLI::App* separate = add_group(
+        app, "separate", "Set up the control plane's components as separate processes on hosts.");
     add_separate_init(*separate);
     add_separate_issue(*separate);
     // host_command() adds --output, but these commands print only a command line.

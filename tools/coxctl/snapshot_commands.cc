@@ -70,14 +70,12 @@ void add_snapshot_commands(CLI::App& app) {
     static std::string path;
     static RestoreRequest flags;
     auto* snapshot =
-        app.add_subcommand("snapshot", "Save, inspect and restore datastore snapshots (backups).");
-    snapshot->require_subcommand(1);
+        add_group(app, "snapshot", "Save, inspect and restore datastore snapshots (backups).");
     static S3Options s3;
     auto* saving = store_command(
         *snapshot, "save", "Save a snapshot of the datastore to a file or to S3, and verify it.",
         [] { return save(path, s3); });
-    saving->add_option("file", path, "Path of the snapshot to write, or s3://BUCKET/PREFIX.")
-        ->required();
+    add_required(saving, "file", path, "Path of the snapshot to write, or s3://BUCKET/PREFIX.");
     add_s3_options(saving, &s3);
     file_command(*snapshot, "status", "Verify a snapshot and print a summary of its contents.",
                  [] { return status(path); })
@@ -89,25 +87,18 @@ void add_snapshot_commands(CLI::App& app) {
                      "Create the data directory of one member of a new cluster from a snapshot. "
                      "Run it once per member, with the same --initial-cluster and token.",
                      [] { return restore(flags); });
-    command
-        ->add_option("file", flags.file,
-                     "Path of a Coxswain or etcd snapshot, saved by coxctl or etcdctl.")
-        ->required();
-    command
-        ->add_option("--data-dir", flags.data_dir,
-                     "Data directory to create. It must be empty or not exist.")
-        ->required();
-    command->add_option("--name", flags.name, "Name of this member.")->capture_default_str();
+    add_required(command, "file", flags.file,
+                 "Path of a Coxswain or etcd snapshot, saved by coxctl or etcdctl.");
+    add_required(command, "--data-dir", flags.data_dir,
+                 "Data directory to create. It must be empty or not exist.");
+    add_text(command, "--name", flags.name, "Name of this member.");
     add_list(
         command, "--initial-cluster", flags.initial_cluster,
         "Name and peer URL of every member of the new cluster, each as name=https://host:port.");
     add_list(command, "--initial-advertise-peer-urls", flags.advertise_peer,
              "Peer URL of this member. It must match --initial-cluster.");
-    command
-        ->add_option(
-            "--initial-cluster-token", flags.token,
-            "Token that identifies the cluster. Members with different tokens reject each other.")
-        ->capture_default_str();
+    add_text(command, "--initial-cluster-token", flags.token,
+             "Token that identifies the cluster. Members with different tokens reject each other.");
     command->add_option("--bump-revision", flags.bump_revision,
                         "Increase the revision by this amount, so that clients of the old cluster "
                         "never see a revision reused. Requires --mark-compacted.");

@@ -39,19 +39,12 @@ struct Common {
     int exit_code = 0;
 } common;
 
-void add_output(CLI::App* app, const std::vector<std::string>& formats) {
-    app->add_option("-o,--output", common.format, "Output format.")
-        ->check(CLI::IsMember(formats))
-        ->capture_default_str();
-}
-
 void add_common(CLI::App* app) {
     add_cluster_option(app);
-    app->add_option("--host-dir", common.host,
-                    "Configuration directory of this control-plane node. Its datastore is used "
-                    "unless --cluster or --endpoints is given.")
-        ->envname("COXSWAIN_HOST_DIR")
-        ->capture_default_str();
+    add_text(app, "--host-dir", common.host,
+             "Configuration directory of this control-plane node. Its datastore is used "
+             "unless --cluster or --endpoints is given.")
+        ->envname("COXSWAIN_HOST_DIR");
     app->add_option("--endpoints", common.endpoints,
                     "Endpoints (host:port) of the datastore members, separated by commas.")
         ->envname("COXCTL_ENDPOINTS")
@@ -70,7 +63,7 @@ void add_common(CLI::App* app) {
         ->envname("COXCTL_USER");
     app->add_option("--password", common.password, "Password of --user, which is then only a name.")
         ->envname("COXCTL_PASSWORD");
-    add_output(app, {"table", "json", "yaml"});
+    add_text(app, "-o,--output", common.format, "Output format.", {"table", "json", "yaml"});
     app->add_option("--timeout-ms", common.timeout_ms, "Timeout of each request, in milliseconds.")
         ->capture_default_str();
 }
@@ -257,6 +250,21 @@ bool has_flag(const std::string& name) {
                                [&](const CLI::Option* option) { return option->check_name(name); });
 }
 
+CLI::App* add_group(CLI::App& parent, const char* name, const char* help) {
+    return parent.add_subcommand(name, help)->require_subcommand(1);
+}
+
+CLI::Option* add_required(CLI::App* command, const char* name, std::string& value,
+                          const char* help) {
+    return command->add_option(name, value, help)->required();
+}
+
+CLI::Option* add_text(CLI::App* command, const char* name, std::string& value, const char* help,
+                      const std::vector<std::string>& choices) {
+    CLI::Option* option = command->add_option(name, value, help)->capture_default_str();
+    return choices.empty() ? option : option->check(CLI::IsMember(choices));
+}
+
 CLI::Option* add_number(CLI::App* command, const char* name, int& value, const char* help,
                         int least, int most) {
     return command->add_option(name, value, help)
@@ -407,7 +415,7 @@ CLI::App* etcdctl_command(CLI::App& parent, const char* name, const char* help,
 CLI::App* file_command(CLI::App& parent, const char* name, const char* help,
                        std::function<base::Status()> run) {
     auto* sub = plain_command(parent, name, help, std::move(run));
-    add_output(sub, {"table", "json"});
+    add_text(sub, "-o,--output", common.format, "Output format.", {"table", "json"});
     return sub;
 }
 

@@ -54,6 +54,14 @@ void set_exit_code(int code);
 // Whether the running command has this flag on its command line, and not only from a variable.
 bool has_flag(const std::string& name);
 
+// A command that needs one of its own commands.
+CLI::App* add_group(CLI::App& parent, const char* name, const char* help);
+// A flag or an argument that must be given.
+CLI::Option* add_required(CLI::App* command, const char* name, std::string& value,
+                          const char* help);
+// One whose default is `value`. Unless `choices` is empty, it takes only those.
+CLI::Option* add_text(CLI::App* command, const char* name, std::string& value, const char* help,
+                      const std::vector<std::string>& choices = {});
 // A flag with bounds. Its default is `value`.
 CLI::Option* add_number(CLI::App* command, const char* name, int& value, const char* help,
                         int least, int most);

@@ -32,16 +32,14 @@ void add_top_command(CLI::App& app) {
                         "Path of the kubeconfig. Default: the local cluster's, $KUBECONFIG, the "
                         "one in --host-dir, or ~/.kube/config.");
     add_cluster_option(command);
-    command->add_option("--host-dir", host, "Configuration directory of this control-plane node.")
-        ->envname("COXSWAIN_HOST_DIR")
-        ->capture_default_str();
+    add_text(command, "--host-dir", host, "Configuration directory of this control-plane node.")
+        ->envname("COXSWAIN_HOST_DIR");
     std::vector<std::string> keys;
     keys.reserve(top::kSortChoices.size());
     for (const auto& choice : top::kSortChoices)
         keys.emplace_back(choice.name);
-    command->add_option("--sort", sort, "Order of the rows. load combines CPU, memory and 429s.")
-        ->check(CLI::IsMember(keys))
-        ->capture_default_str();
+    add_text(command, "--sort", sort, "Order of the rows. load combines CPU, memory and 429s.",
+             keys);
     command->add_flag("--resources", options.view.shows_resources, "Show resources, not users.");
     add_number(command, "--interval-ms", options.interval_ms, "Refresh interval, in milliseconds.",
                100, 3'600'000);

@@ -233,10 +233,8 @@ void add_load_flags(CLI::App* command, Flags& flags) {
         ->check(CLI::Range(1, kMost))
         ->default_str("1,500");
     auto* duration =
-        command
-            ->add_option("--duration", flags.duration,
-                         "Time for each row. A row ends earlier if it would fill the datastore.")
-            ->capture_default_str();
+        add_text(command, "--duration", flags.duration,
+                 "Time for each row. A row ends earlier if it would fill the datastore.");
     command
         ->add_option("--operations", options.operations,
                      "Number of puts or gets for each row, instead of a duration.")

@@ -117,11 +117,9 @@ void add_chaos_command(CLI::App& cluster) {
         "lost. It exits with 1 after a violation, and with 2 if it cannot start.");
     command->add_option("--seed", flags->seed,
                         "Seed of the order and the durations of the faults. Default: random.");
-    command->add_option("--duration", flags->duration, "How long to inject faults, such as 10m.")
-        ->capture_default_str();
-    command->add_option("-o,--output", flags->format, "Output format: table or json.")
-        ->check(CLI::IsMember({"table", "json"}))
-        ->capture_default_str();
+    add_text(command, "--duration", flags->duration, "How long to inject faults, such as 10m.");
+    add_text(command, "-o,--output", flags->format, "Output format: table or json.",
+             {"table", "json"});
     command->callback([flags] {
         const auto has_passed = run_chaos(*flags);
         if (!has_passed) say("coxctl: {}", has_passed.error().message);
