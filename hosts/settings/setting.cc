@@ -15,24 +15,16 @@
 
 namespace tools {
 
-void SettingTable::add(std::string_view group, Commands commands,
-                       std::vector<SettingDeclaration> settings) {
-    for (SettingDeclaration& one : settings) {
-        one.group = group;
-        if (one.traits.commands == 0) one.traits.commands = commands;
-        if (!one.traits.harm.empty()) one.traits.scope = Scope::kCluster;
-        settings_.push_back(std::move(one));
-    }
-}
-
-SettingTable SettingTable::of(Commands commands) && {
-    SettingTable out;
-    for (SettingDeclaration& one : settings_) {
-        if ((one.traits.commands & commands) == 0) continue;
-        CHECK(out.find(one.name) == nullptr);
-        out.settings_.push_back(std::move(one));
-    }
-    return out;
+SettingTable::SettingTable(SettingGroups groups, Commands commands) {
+    for (SettingGroups::Group& group : groups.all)
+        for (SettingDeclaration& one : group.settings) {
+            one.group = group.heading;
+            if (one.traits.commands == 0) one.traits.commands = group.commands;
+            if (!one.traits.harm.empty()) one.traits.scope = Scope::kCluster;
+            if ((one.traits.commands & commands) == 0) continue;
+            CHECK(find(one.name) == nullptr);
+            settings_.push_back(std::move(one));
+        }
 }
 
 const SettingDeclaration* SettingTable::find(std::string_view name) const {

@@ -90,12 +90,25 @@ struct SettingDeclaration {
     std::string_view group{};  // its heading in --help and in the reference
 };
 
+// The declarations of all commands, by heading.
+struct SettingGroups {
+    struct Group {
+        std::string_view heading;
+        Commands commands;
+        std::vector<SettingDeclaration> settings{};
+    };
+    std::vector<Group> all;
+
+    // Adds a heading, and returns its settings. They are valid until the next call.
+    std::vector<SettingDeclaration>& add(std::string_view heading, Commands commands) {
+        return all.emplace_back(Group{heading, commands}).settings;
+    }
+};
+
 class SettingTable {
   public:
-    // Adds `settings` under one heading.
-    void add(std::string_view group, Commands commands, std::vector<SettingDeclaration> settings);
     // Only the settings of `commands`. Their names are distinct.
-    SettingTable of(Commands commands) &&;
+    SettingTable(SettingGroups groups, Commands commands);
 
     const std::vector<SettingDeclaration>& all() const { return settings_; }
     // Null if there is none.

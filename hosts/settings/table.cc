@@ -3,11 +3,11 @@
 namespace tools {
 
 SettingTable declare_settings(Config& config, Commands commands) {
-    SettingTable table;
+    SettingGroups table;
     for (const auto declare :
          {declare_process, declare_datastore, declare_api, declare_access, declare_control})
         declare(config, table);
-    return std::move(table).of(commands);
+    return {std::move(table), commands};
 }
 
 const SettingDeclaration* server_setting(std::string_view name) {

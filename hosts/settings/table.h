@@ -18,11 +18,11 @@ Scope scope_of(std::string_view name);
 Content content_of(std::string_view name);
 
 // The parts of the table.
-void declare_process(Config& c, SettingTable& table);
-void declare_datastore(Config& c, SettingTable& table);
-void declare_api(Config& c, SettingTable& table);
-void declare_access(Config& c, SettingTable& table);
-void declare_control(Config& c, SettingTable& table);
+void declare_process(Config& c, SettingGroups& table);
+void declare_datastore(Config& c, SettingGroups& table);
+void declare_api(Config& c, SettingGroups& table);
+void declare_access(Config& c, SettingGroups& table);
+void declare_control(Config& c, SettingGroups& table);
 Binding tls_version(std::string& field);
 
 }  // namespace tools

@@ -14,179 +14,163 @@ constexpr const char* kRenamesUsers = "renames users or groups. Bind their new n
 constexpr const char* kInvalidatesTokens =
     "invalidates the pods' tokens. Keep it in the list until they have been renewed";
 
-void declare_authentication(ApiConfig& c, SettingTable& table) {
-    std::vector<SettingDeclaration> settings{
+}  // namespace
+
+void declare_access(Config& c, SettingGroups& table) {
+    auto& api = c.api;
+    table.add("Authentication", kWithApi) = {
         {"client-ca-file",
-         path(c.client_ca),
+         path(api.client_ca),
          "CA file (PEM) for the client certificates of users, at the API and at the ports for "
          "health and metrics. These certificates give no datastore access.",
          {.commands = kWithApi | kWithElection,
           .harm = "locks out the clients of that CA. Replace their certificates first"}},
-        {"anonymous-auth", toggle(c.anonymous),
+        {"anonymous-auth", toggle(api.anonymous),
          "Treat requests without credentials as system:anonymous. If false, they are rejected."},
         {"token-auth-file",
-         path(c.token_file),
+         path(api.token_file),
          "Static token file, with lines of the form token,user,uid,\"group1,group2\".",
          {.content = Content::kPolicy, .harm = kLocksOutUsers}},
-        {"enable-bootstrap-token-auth", toggle(c.authentication.bootstrap_tokens),
+        {"enable-bootstrap-token-auth", toggle(api.authentication.bootstrap_tokens),
          "Accept bootstrap tokens, with which nodes join."},
         {"authentication-config",
-         path(c.authentication.config_file),
+         path(api.authentication.config_file),
          "AuthenticationConfiguration file with JWT issuers and anonymous paths. It is reloaded "
          "when it changes.",
          {.content = Content::kPublicPolicy, .harm = kLocksOutUsers}},
         {"authentication-token-webhook-config-file",
-         path(c.authentication.webhook_kubeconfig),
+         path(api.authentication.webhook_kubeconfig),
          "Kubeconfig of a webhook that authenticates unknown bearer tokens.",
          {.harm = kLocksOutUsers}},
         {"authentication-token-webhook-version",
-         one_of(c.authentication.webhook_version, {"v1", "v1beta1"}),
+         one_of(api.authentication.webhook_version, {"v1", "v1beta1"}),
          "Version of the TokenReviews that the webhook receives: v1 or v1beta1."},
-        {"authentication-token-webhook-cache-ttl", duration(c.authentication.webhook_cache_ttl),
+        {"authentication-token-webhook-cache-ttl", duration(api.authentication.webhook_cache_ttl),
          "How long the token webhook's responses are cached."},
     };
-    table.add("Authentication", kWithApi, std::move(settings));
-}
 
-void declare_oidc(apiserver::OidcOptions& c, SettingTable& table) {
-    std::vector<SettingDeclaration> settings{
+    auto& oidc = c.api.authentication.oidc;
+    table.add("OpenID Connect", kWithApi) = {
         {"oidc-issuer-url",
-         text(c.issuer_url),
+         text(oidc.issuer_url),
          "HTTPS URL of an OpenID Connect issuer.",
          {.harm = kLocksOutUsers}},
         {"oidc-client-id",
-         text(c.client_id),
+         text(oidc.client_id),
          "Audience that ID tokens must have.",
          {.harm = kLocksOutUsers}},
         {"oidc-ca-file",
-         path(c.ca_file),
+         path(oidc.ca_file),
          "CA file (PEM) that verifies the issuer. Default: the system's CAs.",
          {.content = Content::kPolicy}},
         {"oidc-username-claim",
-         text(c.username_claim),
+         text(oidc.username_claim),
          "Claim with the username.",
          {.harm = kRenamesUsers}},
         {"oidc-username-prefix",
-         text(c.username_prefix),
+         text(oidc.username_prefix),
          "Prefix of usernames, or - for none. Default: the issuer URL and #, unless the claim is "
          "email.",
          {.harm = kRenamesUsers, .implied = "the default"}},
         {"oidc-groups-claim",
-         text(c.groups_claim),
+         text(oidc.groups_claim),
          "Claim with the user's groups.",
          {.harm = kRenamesUsers}},
         {"oidc-groups-prefix",
-         text(c.groups_prefix),
+         text(oidc.groups_prefix),
          "Prefix of group names.",
          {.harm = kRenamesUsers, .implied = "the default"}},
-        {"oidc-signing-algs", list(c.signing_algorithms), "Accepted signing algorithms."},
-        {"oidc-required-claim", repeated(c.required_claims),
+        {"oidc-signing-algs", list(oidc.signing_algorithms), "Accepted signing algorithms."},
+        {"oidc-required-claim", repeated(oidc.required_claims),
          "Claim that ID tokens must have, as name=value. Repeat the flag for several."},
     };
-    table.add("OpenID Connect", kWithApi, std::move(settings));
-}
 
-void declare_front_proxy(apiserver::FrontProxyOptions& c, SettingTable& table) {
-    std::vector<SettingDeclaration> settings{
+    auto& front_proxy = c.api.authentication.front_proxy;
+    table.add("Authenticating proxies and aggregation", kWithApi) = {
         {"requestheader-client-ca-file",
-         path(c.ca_file),
+         path(front_proxy.ca_file),
          "CA file (PEM) for authenticating proxies, which name the user in request headers.",
          {.content = Content::kCertificate,
           .harm = "locks out the proxies of that CA. Replace their certificates first"}},
-        {"requestheader-allowed-names", list(c.allowed_names),
+        {"requestheader-allowed-names", list(front_proxy.allowed_names),
          "Common names that a proxy's certificate may have. Default: any."},
-        {"requestheader-username-headers", list(c.username_headers),
+        {"requestheader-username-headers", list(front_proxy.username_headers),
          "Headers with the username, usually X-Remote-User."},
-        {"requestheader-uid-headers", list(c.uid_headers),
+        {"requestheader-uid-headers", list(front_proxy.uid_headers),
          "Headers with the user's UID, usually X-Remote-Uid."},
-        {"requestheader-group-headers", list(c.group_headers),
+        {"requestheader-group-headers", list(front_proxy.group_headers),
          "Headers with the user's groups, usually X-Remote-Group."},
-        {"requestheader-extra-headers-prefix", list(c.extra_prefixes),
+        {"requestheader-extra-headers-prefix", list(front_proxy.extra_prefixes),
          "Prefixes of headers with the user's extra fields, usually X-Remote-Extra-."},
         {"proxy-client-cert-file",
-         path(c.client_certificate),
+         path(front_proxy.client_certificate),
          "Client certificate (PEM) for requests to aggregated API servers. Default: one from a CA "
          "in the datastore.",
          {.content = Content::kCertificate}},
-        {"proxy-client-key-file", path(c.client_key),
+        {"proxy-client-key-file", path(front_proxy.client_key),
          "Private key (PEM) for --proxy-client-cert-file."},
     };
-    table.add("Authenticating proxies and aggregation", kWithApi, std::move(settings));
-}
 
-void declare_service_accounts(ApiConfig& c, SettingTable& table) {
-    std::vector<SettingDeclaration> settings{
+    table.add("Service account tokens", kWithApi) = {
         {"service-account-issuer",
-         repeated(c.service_account_issuers),
+         repeated(api.service_account_issuers),
          "Issuer URL of service account tokens. If there are several, new tokens use the first and "
          "all are accepted.",
          {.harm = kInvalidatesTokens}},
         {"api-audiences",
-         list(c.api_audiences),
+         list(api.api_audiences),
          "Audiences that the API server accepts. A token must name at least one. Default: the "
          "issuers.",
          {.harm = kInvalidatesTokens}},
         {"service-account-signing-key-file",
-         path(c.service_account_signing_key),
+         path(api.service_account_signing_key),
          "RSA or EC private key (PEM) that signs service account tokens.",
          {.commands = kWithApi | kWithControllers,
           .harm = "invalidates its tokens, unless service-account-key-file lists it. Add it there "
                   "first",
           .implied = "sa.key"}},
-        {"service-account-signing-endpoint", text(c.service_account_signing_endpoint),
+        {"service-account-signing-endpoint", text(api.service_account_signing_endpoint),
          "Unix socket (a path or @NAME) of an external signer of service account tokens. It "
          "replaces the key files."},
         {"service-account-key-file",
-         repeated(c.service_account_keys, "PATH"),
+         repeated(api.service_account_keys, "PATH"),
          "Keys (PEM) that verify service account tokens. Default: the signing key.",
          {.harm = "invalidates the tokens of that key. Keep it in the list until they have been "
                   "renewed"}},
-        {"service-account-jwks-uri", text(c.service_account_jwks_uri),
+        {"service-account-jwks-uri", text(api.service_account_jwks_uri),
          "URL of the public keys in the OIDC discovery document. Default: /openid/v1/jwks on this "
          "server."},
-        {"service-account-max-token-expiration", text(c.service_account_max_expiration, "DURATION"),
+        {"service-account-max-token-expiration",
+         text(api.service_account_max_expiration, "DURATION"),
          "Maximum lifetime of a service account token, as a duration such as 24h. 0s means no "
          "limit."},
-        {"service-account-extend-token-expiration", toggle(c.service_account_extend_expiration),
+        {"service-account-extend-token-expiration", toggle(api.service_account_extend_expiration),
          "Extend the default projected tokens of pods to one year, for clients that never reload "
          "them."},
     };
-    table.add("Service account tokens", kWithApi, std::move(settings));
-}
 
-void declare_authorization(apiserver::AuthorizationOptions& c, SettingTable& table) {
-    std::vector<SettingDeclaration> settings{
+    auto& authorization = c.api.authorization;
+    table.add("Authorization", kWithApi) = {
         {"authorization-config",
-         path(c.config_file),
+         path(authorization.config_file),
          "AuthorizationConfiguration file with the chain of authorizers. It is reloaded when it "
          "changes.",
          {.content = Content::kPublicPolicy}},
         {"authorization-mode",
-         list(c.modes),
+         list(authorization.modes),
          "Authorizers in order: Node, RBAC, Webhook, AlwaysAllow or AlwaysDeny. Default: "
          "Node,RBAC.",
          {.harm = "rejects what only that authorizer allows. Grant it in another way first",
           .implied = "Node,RBAC"}},
-        {"authorization-webhook-config-file", path(c.webhook_kubeconfig),
+        {"authorization-webhook-config-file", path(authorization.webhook_kubeconfig),
          "Kubeconfig of the webhook for --authorization-mode=Webhook."},
-        {"authorization-webhook-version", one_of(c.webhook_version, {"v1", "v1beta1"}),
+        {"authorization-webhook-version", one_of(authorization.webhook_version, {"v1", "v1beta1"}),
          "Version of the SubjectAccessReviews that the webhook receives: v1 or v1beta1."},
-        {"authorization-webhook-cache-authorized-ttl", duration(c.authorized_ttl),
+        {"authorization-webhook-cache-authorized-ttl", duration(authorization.authorized_ttl),
          "How long the webhook's responses that allow a request are cached."},
-        {"authorization-webhook-cache-unauthorized-ttl", duration(c.unauthorized_ttl),
+        {"authorization-webhook-cache-unauthorized-ttl", duration(authorization.unauthorized_ttl),
          "How long the webhook's other responses are cached."},
     };
-    table.add("Authorization", kWithApi, std::move(settings));
-}
-
-}  // namespace
-
-void declare_access(Config& c, SettingTable& table) {
-    declare_authentication(c.api, table);
-    declare_oidc(c.api.authentication.oidc, table);
-    declare_front_proxy(c.api.authentication.front_proxy, table);
-    declare_service_accounts(c.api, table);
-    declare_authorization(c.api.authorization, table);
 }
 
 }  // namespace tools

@@ -66,55 +66,55 @@ Binding key_exchange_groups(Texts& field) {
     return out;
 }
 
-void declare_serving(ApiConfig& c, SettingTable& table) {
-    std::vector<SettingDeclaration> settings{
+}  // namespace
+
+void declare_api(Config& c, SettingGroups& table) {
+    auto& api = c.api;
+    table.add("API server", kWithApi) = {
         {"listen-api",
-         text(c.listen_api, "ADDRESS"),
+         text(api.listen_api, "ADDRESS"),
          "Address (host:port) on which to serve the Kubernetes API.",
          {.scope = Scope::kHost}},
         {"advertise-address",
-         text(c.advertise_address, "ADDRESS"),
+         text(api.advertise_address, "ADDRESS"),
          "IP address to publish in the endpoints of the kubernetes Service. Default: the address "
          "of --listen-api.",
          {.scope = Scope::kLocal}},
         {"endpoint-reconciler-type",
-         one_of(c.endpoint_reconciler, {"lease", "master-count", "none"}),
+         one_of(api.endpoint_reconciler, {"lease", "master-count", "none"}),
          "With none, the endpoints of the kubernetes Service are left to another component. Both "
          "other values publish this server's address."},
         {"api-workers",
-         number(c.workers, 0, 256),
+         number(api.workers, 0, 256),
          "Number of threads that serve API requests. 0 chooses 1 on up to three cores, and "
          "otherwise one less than the number of cores, at most 16. Cores are counted within the "
          "CPU affinity and the cgroup's CPU quota.",
          {.scope = Scope::kLocal}},
         {"tls-cert-file",
-         path(c.serving_certificate),
+         path(api.serving_certificate),
          "Serving certificate (PEM) of the Kubernetes API. Default: --cert-file.",
          {.content = Content::kCertificate}},
-        {"tls-private-key-file", path(c.serving_key), "Private key (PEM) for --tls-cert-file."},
-        {"tls-sni-cert-key", sni_certificates(c),
+        {"tls-private-key-file", path(api.serving_key), "Private key (PEM) for --tls-cert-file."},
+        {"tls-sni-cert-key", sni_certificates(api),
          "Serving certificate for certain DNS names, as CERT,KEY:NAME,NAME. Without names, it "
          "serves its own. Repeat the flag for several."},
-        {"tls-curve-preferences", key_exchange_groups(c.tls_groups),
+        {"tls-curve-preferences", key_exchange_groups(api.tls_groups),
          "Key exchange groups that the Kubernetes API allows, by IANA number, such as 29 for "
          "X25519. Default: OpenSSL's list."},
-        {"cert-dir", path(c.certificate_dir), "", {.commands = kAsKubeApiserver}},
-        {"strict-transport-security-directives", list(c.hsts_directives),
+        {"cert-dir", path(api.certificate_dir), "", {.commands = kAsKubeApiserver}},
+        {"strict-transport-security-directives", list(api.hsts_directives),
          "Directives of the HSTS header, such as max-age=31536000,includeSubDomains,preload."},
-        {"proxy-protocol-port", number(c.proxy_protocol_port),
+        {"proxy-protocol-port", number(api.proxy_protocol_port),
          "Second API port, on which load balancers name each client with the PROXY protocol. 0 "
          "disables it."},
-        {"proxy-protocol-sources", list(c.proxy_protocol_sources),
+        {"proxy-protocol-sources", list(api.proxy_protocol_sources),
          "IP addresses or CIDRs that may connect to --proxy-protocol-port. With --vip, the "
          "control-plane nodes may too."},
-        {"tracing-config-file", path(c.tracing_file),
+        {"tracing-config-file", path(api.tracing_file),
          "TracingConfiguration file with an OpenTelemetry collector and a sampling rate."},
     };
-    table.add("API server", kWithApi, std::move(settings));
-}
 
-void declare_storage(Config& c, SettingTable& table) {
-    std::vector<SettingDeclaration> settings{
+    table.add("Storage of objects", kWithApi) = {
         {"store",
          list(c.store_endpoints),
          "Endpoints (host:port) of the datastore, which may be Coxswain or etcd. Prefix an "
@@ -142,55 +142,51 @@ void declare_storage(Config& c, SettingTable& table) {
         {"encryption-provider-config-automatic-reload", toggle(c.api.encryption.automatic_reload),
          "Reload --encryption-provider-config when it changes."},
     };
-    table.add("Storage of objects", kWithApi, std::move(settings));
-}
 
-void declare_flow(apiserver::flow::Options& c, SettingTable& table) {
-    std::vector<SettingDeclaration> settings{
+    auto& flow = c.api.flow;
+    table.add("Request limits", kWithApi) = {
         {"memory-limit",
-         size(c.memory_limit_bytes, apiserver::flow::MemoryBudget::kMinLimit),
+         size(flow.memory_limit_bytes, apiserver::flow::MemoryBudget::kMinLimit),
          "Memory budget of the process, such as 4Gi. Near it, the API server sheds the load of the "
          "heaviest users. Default: 75% of the cgroup's or the machine's memory.",
          {.scope = Scope::kLocal}},
-        {"max-requests-inflight", number(c.max_requests_inflight, 0, 1'000'000),
+        {"max-requests-inflight", number(flow.max_requests_inflight, 0, 1'000'000),
          "This and --max-mutating-requests-inflight add up to the seats that the priority levels "
          "share on each server."},
-        {"max-mutating-requests-inflight", number(c.max_mutating_requests_inflight, 0, 1'000'000),
-         "See --max-requests-inflight."},
-        {"request-timeout", duration(c.request_timeout, base::Millis(1)),
+        {"max-mutating-requests-inflight",
+         number(flow.max_mutating_requests_inflight, 0, 1'000'000), "See --max-requests-inflight."},
+        {"request-timeout", duration(flow.request_timeout, base::Millis(1)),
          "Longest duration of a request, except for watches, exec, logs and proxies."},
-        {"min-request-timeout", number(c.min_watch_seconds, 0),
+        {"min-request-timeout", number(flow.min_watch_seconds, 0),
          "A watch without a timeout ends after one to two times this many seconds. 0 means a "
          "year."},
-        {"slow-request-threshold", duration(c.slow_request_threshold),
+        {"slow-request-threshold", duration(flow.slow_request_threshold),
          "Requests that take longer are logged with their time by phase. 0 disables that."},
-        {"goaway-chance", fraction(c.goaway_chance, 0, 0.02),
+        {"goaway-chance", fraction(flow.goaway_chance, 0, 0.02),
          "Fraction of HTTP/2 requests after which the client is told to reconnect, which "
          "rebalances connections behind a load balancer. 0.001 is a good value."},
     };
-    table.add("Request limits", kWithApi, std::move(settings));
-}
 
-void declare_admission(ApiConfig& c, SettingTable& table) {
-    std::vector<SettingDeclaration> settings{
-        {"enable-admission-plugins", list(c.enabled_admission),
+    table.add("Admission and Services", kWithApi) = {
+        {"enable-admission-plugins", list(api.enabled_admission),
          "Admission plugins to enable in addition to the defaults, by their kube-apiserver names."},
-        {"disable-admission-plugins", list(c.disabled_admission),
+        {"disable-admission-plugins", list(api.disabled_admission),
          "Admission plugins to disable, by their kube-apiserver names, such as LimitRanger. To "
          "create pods without running controllers, disable ServiceAccount."},
         {"admission-control-config-file",
-         path(c.admission.config_file),
+         path(api.admission.config_file),
          "AdmissionConfiguration file for PodSecurity, EventRateLimit, ResourceQuota, static "
          "manifests and the credentials for admission webhooks.",
          {.content = Content::kPolicy}},
-        {"allow-privileged", toggle(c.admission.allow_privileged), "Allow privileged containers."},
-        {"default-not-ready-toleration-seconds", number(c.admission.not_ready_toleration_seconds),
+        {"allow-privileged", toggle(api.admission.allow_privileged),
+         "Allow privileged containers."},
+        {"default-not-ready-toleration-seconds", number(api.admission.not_ready_toleration_seconds),
          "Seconds that a pod without its own toleration stays on a node that is not ready."},
         {"default-unreachable-toleration-seconds",
-         number(c.admission.unreachable_toleration_seconds),
+         number(api.admission.unreachable_toleration_seconds),
          "Seconds that a pod without its own toleration stays on an unreachable node."},
         {"service-cluster-ip-range",
-         text(c.service_range),
+         text(api.service_range),
          "CIDR for Service cluster IPs, or an IPv4 and an IPv6 CIDR separated by a comma. The "
          "first is the default family. In an existing cluster, addresses come from the ServiceCIDR "
          "objects. The nodes' pod CIDRs leave them out.",
@@ -198,95 +194,78 @@ void declare_admission(ApiConfig& c, SettingTable& table) {
           .harm =
               "moves no Service, and new ones still get that CIDR. Create a ServiceCIDR instead",
           .only_first_harms = true}},
-        {"service-node-port-range", text(c.admission.node_port_range),
+        {"service-node-port-range", text(api.admission.node_port_range),
          "Range of node ports, including both ends."},
     };
-    table.add("Admission and Services", kWithApi, std::move(settings));
-}
 
-void declare_egress(ApiConfig& c, SettingTable& table) {
-    std::vector<SettingDeclaration> settings{
+    table.add("Connections to kubelets and webhooks", kWithApi) = {
         {"kubelet-client-certificate",
-         path(c.kubelet_certificate),
+         path(api.kubelet_certificate),
          "Client certificate (PEM) for requests to kubelets, such as logs and exec. The datastore "
          "rejects it if its CN is kube-apiserver-kubelet-client. Default: the one in --host-dir, "
          "otherwise --client-cert-file or --cert-file.",
          {.content = Content::kCertificate}},
-        {"kubelet-client-key", path(c.kubelet_key),
+        {"kubelet-client-key", path(api.kubelet_key),
          "Private key (PEM) for --kubelet-client-certificate."},
-        {"kubelet-certificate-authority", path(c.kubelet_ca),
+        {"kubelet-certificate-authority", path(api.kubelet_ca),
          "CA file (PEM) that verifies the kubelets' serving certificates. Default: they are not "
          "verified."},
         {"kubelet-preferred-address-types",
-         list(c.kubelet_address_types,
+         list(api.kubelet_address_types,
               {"InternalIP", "ExternalIP", "Hostname", "InternalDNS", "ExternalDNS"}),
          "Node address types for connecting to kubelets, in order of preference. Default: "
          "InternalIP,ExternalIP,Hostname,InternalDNS,ExternalDNS."},
-        {"egress-selector-config-file", path(c.egress_file),
+        {"egress-selector-config-file", path(api.egress_file),
          "EgressSelectorConfiguration file with HTTP CONNECT or Konnectivity proxies for the "
          "connections to nodes, pods and webhooks."},
-        {"https-proxy", text(c.https_proxy, "URL"),
+        {"https-proxy", text(api.https_proxy, "URL"),
          "URL of the proxy for HTTPS calls to OIDC issuers and to webhooks outside the cluster. "
          "Default: $HTTPS_PROXY."},
-        {"no-proxy", list(c.no_proxy),
+        {"no-proxy", list(api.no_proxy),
          "Domains, IP addresses and CIDRs that bypass --https-proxy. Default: $NO_PROXY."},
     };
-    table.add("Connections to kubelets and webhooks", kWithApi, std::move(settings));
-}
 
-void declare_audit(apiserver::audit::Options& c, SettingTable& table) {
-    std::vector<SettingDeclaration> settings{
+    auto& audit = c.api.audit;
+    table.add("Audit", kWithApi) = {
         {"audit-policy-file",
-         path(c.policy_file),
+         path(audit.policy_file),
          "Audit policy file (audit.k8s.io/v1 Policy) that selects the requests to log.",
          {.content = Content::kPublicPolicy}},
-        {"audit-log-path", path(c.path), "Path of the audit log. Use - for standard output."},
-        {"audit-log-maxsize", number(c.max_size_mib),
+        {"audit-log-path", path(audit.path), "Path of the audit log. Use - for standard output."},
+        {"audit-log-maxsize", number(audit.max_size_mib),
          "Size in MiB at which the audit log is rotated. 0 disables rotation."},
-        {"audit-log-compress", toggle(c.compress), "Compress rotated audit logs with gzip."},
-        {"audit-log-maxbackup", number(c.max_backups),
+        {"audit-log-compress", toggle(audit.compress), "Compress rotated audit logs with gzip."},
+        {"audit-log-maxbackup", number(audit.max_backups),
          "Number of rotated audit logs to keep. 0 keeps all."},
-        {"audit-log-maxage", number(c.max_age_days),
+        {"audit-log-maxage", number(audit.max_age_days),
          "Number of days to keep rotated audit logs. 0 means no limit."},
-        {"audit-webhook-config-file", path(c.webhook.kubeconfig),
+        {"audit-webhook-config-file", path(audit.webhook.kubeconfig),
          "Kubeconfig of a webhook that receives audit events."},
-        {"audit-webhook-mode", one_of(c.webhook.mode, {"batch", "blocking", "blocking-strict"}),
+        {"audit-webhook-mode", one_of(audit.webhook.mode, {"batch", "blocking", "blocking-strict"}),
          "With blocking, requests wait for the webhook. With blocking-strict, they also fail if it "
          "does not accept their RequestReceived event."},
-        {"audit-webhook-initial-backoff", duration(c.webhook.initial_backoff),
+        {"audit-webhook-initial-backoff", duration(audit.webhook.initial_backoff),
          "Delay before the first retry of a batch."},
-        {"audit-webhook-batch-buffer-size", number(c.webhook.buffer_events, 1),
+        {"audit-webhook-batch-buffer-size", number(audit.webhook.buffer_events, 1),
          "Number of events that may wait. Further events are dropped."},
-        {"audit-webhook-batch-max-size", number(c.webhook.batch_events, 1),
+        {"audit-webhook-batch-max-size", number(audit.webhook.batch_events, 1),
          "Maximum number of events in a batch."},
-        {"audit-webhook-batch-max-wait", duration(c.webhook.max_wait),
+        {"audit-webhook-batch-max-wait", duration(audit.webhook.max_wait),
          "How long an event waits for its batch to fill."},
-        {"audit-webhook-batch-throttle-enable", toggle(c.webhook.throttle),
+        {"audit-webhook-batch-throttle-enable", toggle(audit.webhook.throttle),
          "Limit the rate of batches."},
-        {"audit-webhook-batch-throttle-qps", fraction(c.webhook.batches_per_second, 1e-9, 1e9),
+        {"audit-webhook-batch-throttle-qps", fraction(audit.webhook.batches_per_second, 1e-9, 1e9),
          "Average number of batches per second."},
-        {"audit-webhook-batch-throttle-burst", number(c.webhook.burst, 1),
+        {"audit-webhook-batch-throttle-burst", number(audit.webhook.burst, 1),
          "Number of batches in a burst."},
-        {"audit-webhook-truncate-enabled", toggle(c.webhook.truncate),
+        {"audit-webhook-truncate-enabled", toggle(audit.webhook.truncate),
          "Limit the size of events and batches."},
-        {"audit-webhook-truncate-max-batch-size", size(c.webhook.max_batch_bytes, 1),
+        {"audit-webhook-truncate-max-batch-size", size(audit.webhook.max_batch_bytes, 1),
          "Size at which a batch is split."},
-        {"audit-webhook-truncate-max-event-size", size(c.webhook.max_event_bytes, 1),
+        {"audit-webhook-truncate-max-event-size", size(audit.webhook.max_event_bytes, 1),
          "Size above which an event loses its request and response. If it is still larger, it is "
          "dropped."},
     };
-    table.add("Audit", kWithApi, std::move(settings));
-}
-
-}  // namespace
-
-void declare_api(Config& c, SettingTable& table) {
-    declare_serving(c.api, table);
-    declare_storage(c, table);
-    declare_flow(c.api.flow, table);
-    declare_admission(c.api, table);
-    declare_egress(c.api, table);
-    declare_audit(c.api.audit, table);
 }
 
 }  // namespace tools

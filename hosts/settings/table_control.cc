@@ -9,8 +9,19 @@ namespace {
 using namespace binding;
 using namespace subcommand;
 
-void declare_api_client(Config& c, SettingTable& table) {
-    std::vector<SettingDeclaration> settings{
+// Sets the sizes of both families.
+Binding node_mask_size(ControllersConfig& c) {
+    Integer size = integer(c.node_mask, 1, 128);
+    size.set = [&c](std::int64_t bits) {
+        c.node_mask_v4 = c.node_mask_v6 = c.node_mask = static_cast<int>(bits);
+    };
+    return number(size);
+}
+
+}  // namespace
+
+void declare_control(Config& c, SettingGroups& table) {
+    table.add("Connection to the API", kControllers | kScheduler) = {
         {"server",
          text(c.api_endpoint, "URL"),
          "URL of the Kubernetes API.",
@@ -23,136 +34,118 @@ void declare_api_client(Config& c, SettingTable& table) {
          "process requests. coxswain server always uses these identities.",
          {.commands = kControllers}},
     };
-    table.add("Connection to the API", kControllers | kScheduler, std::move(settings));
-}
 
-void declare_controllers(ControllersConfig& c, SettingTable& table) {
-    std::vector<SettingDeclaration> settings{
-        {"controllers", list(c.selection),
+    auto& controllers = c.controllers;
+    table.add("Controllers", kWithControllers) = {
+        {"controllers", list(controllers.selection),
          "Controllers to run, by their kube-controller-manager names. NAME enables one, -NAME "
          "disables it, and * enables all but bootstrapsigner and tokencleaner."},
         {"root-ca-file",
-         path(c.root_ca),
+         path(controllers.root_ca),
          "CA file (PEM) that is published to pods for verifying the API server. Default: "
          "--ca-file.",
          {.content = Content::kCertificate}},
-        {"service-account-private-key-file", path(c.service_account_private_key),
+        {"service-account-private-key-file", path(controllers.service_account_private_key),
          "Private key (PEM) that signs the tokens in service account token Secrets. Default: "
          "--service-account-signing-key-file."},
-        {"terminated-pod-gc-threshold", number(c.settings.terminated_pod_threshold),
+        {"terminated-pod-gc-threshold", number(controllers.settings.terminated_pod_threshold),
          "Number of terminated pods to keep. 0 keeps all."},
-        {"disable-force-detach-on-timeout", toggle(c.settings.disable_force_detach),
+        {"disable-force-detach-on-timeout", toggle(controllers.settings.disable_force_detach),
          "Detach a mounted volume from a failed node only if it has the out-of-service taint."},
         {"horizontal-pod-autoscaler-sync-period",
-         duration(c.autoscaler.sync_period, base::Millis(1)),
+         duration(controllers.autoscaler.sync_period, base::Millis(1)),
          "Interval at which each HorizontalPodAutoscaler is evaluated."},
-        {"horizontal-pod-autoscaler-tolerance", fraction(c.autoscaler.tolerance, 0, 10),
+        {"horizontal-pod-autoscaler-tolerance", fraction(controllers.autoscaler.tolerance, 0, 10),
          "Fraction by which a metric must differ from its target before a HorizontalPodAutoscaler "
          "scales."},
         {"horizontal-pod-autoscaler-downscale-stabilization",
-         duration(c.autoscaler.downscale_stabilization),
+         duration(controllers.autoscaler.downscale_stabilization),
          "Default scale-down stabilization window of HorizontalPodAutoscalers."},
         {"horizontal-pod-autoscaler-cpu-initialization-period",
-         duration(c.autoscaler.cpu_initialization_period),
+         duration(controllers.autoscaler.cpu_initialization_period),
          "Duration after a pod starts during which its CPU usage counts only while it is ready."},
         {"horizontal-pod-autoscaler-initial-readiness-delay",
-         duration(c.autoscaler.initial_readiness_delay),
+         duration(controllers.autoscaler.initial_readiness_delay),
          "Duration after a pod starts during which a transition to unready counts as never having "
          "been ready."},
     };
-    table.add("Controllers", kWithControllers, std::move(settings));
-}
 
-void declare_signers(ControllersConfig& c, SettingTable& table) {
-    std::vector<SettingDeclaration> settings{
+    auto& settings = table.add("Certificate signing", kWithControllers) = {
         {"cluster-signing-cert-file",
-         path(c.signing_certificate),
+         path(controllers.signing_certificate),
          "CA certificate (PEM) that signs approved CertificateSigningRequests. Add it to the API "
          "server's --client-ca-file.",
          {.content = Content::kCertificate}},
-        {"cluster-signing-key-file", path(c.signing_key),
+        {"cluster-signing-key-file", path(controllers.signing_key),
          "Private key (PEM) for --cluster-signing-cert-file."},
-        {"cluster-signing-duration", duration(c.settings.signing_duration, base::Millis(1)),
+        {"cluster-signing-duration",
+         duration(controllers.settings.signing_duration, base::Millis(1)),
          "Maximum lifetime of signed certificates."},
     };
     for (const auto& [start, signer] : kSigners) {
         const std::string name = start;
         settings.push_back({name + "-cert-file",
-                            path(c.signers[signer].certificate),
+                            path(controllers.signers[signer].certificate),
                             std::string("CA certificate (PEM) of the signer ") + signer + ".",
                             {.excludes = {"cluster-signing-cert-file"}}});
-        settings.push_back({name + "-key-file", path(c.signers[signer].key),
+        settings.push_back({name + "-key-file", path(controllers.signers[signer].key),
                             "Private key (PEM) for --" + name + "-cert-file."});
     }
-    table.add("Certificate signing", kWithControllers, std::move(settings));
-}
 
-// Sets the sizes of both families.
-Binding node_mask_size(ControllersConfig& c) {
-    Integer size = integer(c.node_mask, 1, 128);
-    size.set = [&c](std::int64_t bits) {
-        c.node_mask_v4 = c.node_mask_v6 = c.node_mask = static_cast<int>(bits);
-    };
-    return number(size);
-}
-
-void declare_nodes(ControllersConfig& c, SettingTable& table) {
-    std::vector<SettingDeclaration> settings{
-        {"node-startup-grace-period", duration(c.settings.eviction.startup_grace),
+    table.add("Nodes and their pod CIDRs", kWithControllers) = {
+        {"node-startup-grace-period", duration(controllers.settings.eviction.startup_grace),
          "How long a new node may take to report its status."},
-        {"node-eviction-rate", fraction(c.settings.eviction.rate, 0, 1e6),
+        {"node-eviction-rate", fraction(controllers.settings.eviction.rate, 0, 1e6),
          "Failed nodes per second and zone whose pods are evicted. 0 disables eviction."},
-        {"secondary-node-eviction-rate", fraction(c.settings.eviction.secondary_rate, 0, 1e6),
+        {"secondary-node-eviction-rate",
+         fraction(controllers.settings.eviction.secondary_rate, 0, 1e6),
          "Replaces --node-eviction-rate in a large, unhealthy zone."},
-        {"large-cluster-size-threshold", number(c.settings.eviction.large_zone_nodes, 0, INT32_MAX),
+        {"large-cluster-size-threshold",
+         number(controllers.settings.eviction.large_zone_nodes, 0, INT32_MAX),
          "Eviction stops in an unhealthy zone that has at most this many nodes."},
-        {"unhealthy-zone-threshold", fraction(c.settings.eviction.unhealthy_zone_fraction, 0, 1e6),
+        {"unhealthy-zone-threshold",
+         fraction(controllers.settings.eviction.unhealthy_zone_fraction, 0, 1e6),
          "A zone is unhealthy when this fraction of its nodes, and at least 3, are not ready."},
-        {"allocate-node-cidrs", toggle(c.allocate_node_cidrs),
+        {"allocate-node-cidrs", toggle(controllers.allocate_node_cidrs),
          "Allocate a pod CIDR from --cluster-cidr to each node, in spec.podCIDRs."},
         {"cluster-cidr",
-         list(c.cluster_cidrs),
+         list(controllers.cluster_cidrs),
          "CIDR for pod IPs. For dual-stack, give one IPv4 and one IPv6 CIDR.",
          {.harm = "leaves the Nodes with pod CIDRs outside of the cluster's. Replace those Nodes "
                   "first"}},
-        {"node-cidr-mask-size-ipv4", number(c.node_mask_v4, 1, 32),
+        {"node-cidr-mask-size-ipv4", number(controllers.node_mask_v4, 1, 32),
          "Prefix length of each node's IPv4 pod CIDR."},
-        {"node-cidr-mask-size-ipv6", number(c.node_mask_v6, 1, 128),
+        {"node-cidr-mask-size-ipv6", number(controllers.node_mask_v6, 1, 128),
          "Prefix length of each node's IPv6 pod CIDR."},
         {"node-cidr-mask-size",
-         node_mask_size(c),
+         node_mask_size(controllers),
          "Prefix length of each node's pod CIDR in a single-stack cluster.",
          {.excludes = {"node-cidr-mask-size-ipv4", "node-cidr-mask-size-ipv6"}}},
     };
-    table.add("Nodes and their pod CIDRs", kWithControllers, std::move(settings));
-}
 
-void declare_election(ElectionConfig& c, SettingTable& table) {
-    std::vector<SettingDeclaration> settings{
+    auto& election = c.election;
+    table.add("Scheduler and leader election", kWithElection) = {
         {"scheduler-config",
-         path(c.scheduler_config),
+         path(election.scheduler_config),
          "Path of a KubeSchedulerConfiguration file with the scheduler's profiles.",
          {.content = Content::kPolicy}},
-        {"leader-elect-lease-seconds", number(c.lease_seconds, 2, 3600),
+        {"leader-elect-lease-seconds", number(election.lease_seconds, 2, 3600),
          "Duration of the leader election Lease, in seconds. Other candidates wait this long after "
          "a leader stops renewing it."},
-        {"leader-elect-renew-seconds", number(c.renew_seconds, 1, 3600),
+        {"leader-elect-renew-seconds", number(election.renew_seconds, 1, 3600),
          "How long the leader retries renewing its Lease before it steps down, in seconds."},
-        {"leader-elect-retry-seconds", number(c.retry_seconds, 1, 3600),
+        {"leader-elect-retry-seconds", number(election.retry_seconds, 1, 3600),
          "Interval between attempts to acquire or renew the Lease, in seconds."},
-        {"node-grace-seconds", number(c.node_grace_seconds, 1, 86'400),
+        {"node-grace-seconds", number(election.node_grace_seconds, 1, 86'400),
          "How long a node may miss heartbeats before its Ready condition becomes Unknown, in "
          "seconds. While many heartbeats arrive late, it is up to four times as long."},
     };
-    table.add("Scheduler and leader election", kWithElection, std::move(settings));
-}
 
-void declare_health_ports(Config& c, SettingTable& table) {
     constexpr const char* kControllersPort =
         "Port of the controllers' health and metrics. 0 disables it.";
     constexpr const char* kSchedulerPort =
         "Port of the scheduler's health and metrics. 0 disables it.";
-    std::vector<SettingDeclaration> settings{
+    table.add("Health and metrics of the controllers and the scheduler", kWithElection) = {
         {"bind-address",
          text(c.serving.bind_address, "ADDRESS"),
          "IP address on which the scheduler and the controllers serve health and metrics. Default: "
@@ -186,66 +179,53 @@ void declare_health_ports(Config& c, SettingTable& table) {
          "Private key (PEM) for --tls-cert-file.",
          {.commands = kControllers | kScheduler}},
     };
-    table.add("Health and metrics of the controllers and the scheduler", kWithElection,
-              std::move(settings));
-}
 
-void declare_hollow_nodes(HollowConfig& c, SettingTable& table) {
-    std::vector<SettingDeclaration> settings{
-        {"count", number(c.count, 0, 100'000), "Number of simulated nodes."},
-        {"hollow-nodes", number(c.embedded_count, 0, 1000), "", {.commands = kAsKubeApiserver}},
-        {"name-prefix", text(c.node_prefix),
+    auto& hollow = c.hollow;
+    table.add("Hollow nodes", kHollowNodes) = {
+        {"count", number(hollow.count, 0, 100'000), "Number of simulated nodes."},
+        {"hollow-nodes",
+         number(hollow.embedded_count, 0, 1000),
+         "",
+         {.commands = kAsKubeApiserver}},
+        {"name-prefix", text(hollow.node_prefix),
          "Prefix of the node names, which are <prefix>0, <prefix>1 and so on."},
-        {"start-delay-ms", number(c.start_delay_ms, 0, 3'600'000),
+        {"start-delay-ms", number(hollow.start_delay_ms, 0, 3'600'000),
          "Delay between a pod's binding and its Running status, in milliseconds."},
-        {"kubelet-address", text(c.kubelet_address, "ADDRESS"),
+        {"kubelet-address", text(hollow.kubelet_address, "ADDRESS"),
          "IP address of this host on which the simulated kubelets listen. Default: one loopback "
          "address per node."},
-        {"logs-file", path(c.logs_file),
+        {"logs-file", path(hollow.logs_file),
          "File whose contents kubectl logs returns for every container."},
-        {"exec-file", path(c.exec_file),
+        {"exec-file", path(hollow.exec_file),
          "File whose contents kubectl exec and kubectl attach return for every container."},
         {"only-jobs-end",
-         toggle(c.only_jobs_end),
+         toggle(hollow.only_jobs_end),
          "Keep pods running that no Job owns, even if their restartPolicy is Never or OnFailure.",
          {.commands = kHollowNodes | kAsKubeApiserver}},
-        {"port-forward-to", text(c.port_forward_to),
+        {"port-forward-to", text(hollow.port_forward_to),
          "Target of kubectl port-forward: a port on this host, or a file whose contents are "
          "returned."},
-        {"stages", list(c.stages),
+        {"stages", list(hollow.stages),
          "Files with KWOK Stage objects, which define the lifecycle of pods and nodes."},
-        {"wire", toggle(c.wire),
+        {"wire", toggle(hollow.wire),
          "Give each node the identities, connections and requests of a kubelet and a kube-proxy. "
          "--cert-file and --key-file then name the CA that signs their client certificates."},
-        {"wire-concurrency", number(c.wire_concurrency, 1, 100'000),
+        {"wire-concurrency", number(hollow.wire_concurrency, 1, 100'000),
          "With --wire, the number of nodes that join, or list again after SIGUSR1, at a time."},
-        {"wire-report-ms", number(c.wire_report_ms, 10, 3'600'000),
+        {"wire-report-ms", number(hollow.wire_report_ms, 10, 3'600'000),
          "With --wire, the interval between lines of measurements on stdout, in milliseconds."},
         {"adopt",
-         text(c.adopt),
+         text(hollow.adopt),
          "Label selector of existing Nodes to simulate, with their own capacity and without a "
          "kubelet API. The annotation hollow/failed=true makes such a node fail.",
          {.excludes = {"count", "name-prefix", "wire", "kubelet-address", "logs-file", "exec-file",
                        "port-forward-to"}}},
         {"nodes-file",
-         path(c.nodes_file),
+         path(hollow.nodes_file),
          "JSON array of Nodes to register in addition to --count, with their own labels, taints "
          "and capacity.",
          {.excludes = {"adopt", "wire"}}},
     };
-    table.add("Hollow nodes", kHollowNodes, std::move(settings));
-}
-
-}  // namespace
-
-void declare_control(Config& c, SettingTable& table) {
-    declare_api_client(c, table);
-    declare_controllers(c.controllers, table);
-    declare_signers(c.controllers, table);
-    declare_nodes(c.controllers, table);
-    declare_election(c.election, table);
-    declare_health_ports(c, table);
-    declare_hollow_nodes(c.hollow, table);
 }
 
 }  // namespace tools

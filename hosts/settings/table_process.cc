@@ -20,8 +20,20 @@ Binding release(api::Release& field) {
     return {.field = &field, .read = read, .show = [&field] { return Texts{field.text()}; }};
 }
 
-void declare_identity(Config& c, SettingTable& table) {
-    std::vector<SettingDeclaration> settings{
+base::Status check_vip_address(const std::string& text) {
+    if (text.empty() || !hosts::canonical_ip(text).empty()) return {};
+    return base::invalid_argument(
+        fmt::format("expected an IP address without a prefix length, not {:?}", text));
+}
+
+}  // namespace
+
+Binding tls_version(std::string& field) {
+    return one_of(field, {"TLS1.2", "TLS1.3", "VersionTLS12", "VersionTLS13"});
+}
+
+void declare_process(Config& c, SettingGroups& table) {
+    table.add("Process", kAll) = {
         {"name",
          text(c.name),
          "Name of this member or process. In leader elections, a random suffix makes it unique, "
@@ -52,17 +64,8 @@ void declare_identity(Config& c, SettingTable& table) {
          "otherwise \"none\".",
          {.commands = kServer}},
     };
-    table.add("Process", kAll, std::move(settings));
-}
 
-base::Status check_vip_address(const std::string& text) {
-    if (text.empty() || !hosts::canonical_ip(text).empty()) return {};
-    return base::invalid_argument(
-        fmt::format("expected an IP address without a prefix length, not {:?}", text));
-}
-
-void declare_hosts(Config& c, SettingTable& table) {
-    std::vector<SettingDeclaration> settings{
+    table.add("Hosts that coxctl sets up", kWithStore | kWithApi) = {
         {"host-dir",
          path(c.host_dir),
          "Directory that coxctl init, join or separate created. The process uses the certificates "
@@ -146,11 +149,8 @@ void declare_hosts(Config& c, SettingTable& table) {
          "as for coxctl haproxy-config --patience.",
          {.commands = kWithStore}},
     };
-    table.add("Hosts that coxctl sets up", kWithStore | kWithApi, std::move(settings));
-}
 
-void declare_tls(Config& c, SettingTable& table) {
-    std::vector<SettingDeclaration> settings{
+    table.add("TLS", kAll) = {
         {"ca-file", path(c.tls.ca),
          "Cluster CA. Every certificate it signs gets full peer and datastore access. For users, "
          "use --client-ca-file."},
@@ -168,11 +168,8 @@ void declare_tls(Config& c, SettingTable& table) {
          "Default: OpenSSL's list."},
         {"tls-min-version", tls_version(c.tls_min_version), "Minimum TLS version."},
     };
-    table.add("TLS", kAll, std::move(settings));
-}
 
-void declare_logs(Config& c, SettingTable& table) {
-    std::vector<SettingDeclaration> settings{
+    table.add("Logs and metrics", kWithApi | kWithElection) = {
         {"log-level",
          one_of(c.log_level, {"debug", "info", "warn", "error", "off"}),
          "Log level: debug, info, warn, error or off.",
@@ -188,20 +185,6 @@ void declare_logs(Config& c, SettingTable& table) {
          "YAML file that maps METRIC,LABEL to VALUE,VALUE. --allow-metric-labels overrides it."},
         {"disabled-metrics", list(c.disabled_metrics), "Names of metrics to leave out."},
     };
-    table.add("Logs and metrics", kWithApi | kWithElection, std::move(settings));
-}
-
-}  // namespace
-
-Binding tls_version(std::string& field) {
-    return one_of(field, {"TLS1.2", "TLS1.3", "VersionTLS12", "VersionTLS13"});
-}
-
-void declare_process(Config& c, SettingTable& table) {
-    declare_identity(c, table);
-    declare_hosts(c, table);
-    declare_tls(c, table);
-    declare_logs(c, table);
 }
 
 }  // namespace tools

@@ -46,18 +46,18 @@ bool may_register_label(const std::string& key) {
 // WorkerConfig describes them.
 SettingTable declare_worker(WorkerConfig& c) {
     using namespace binding;
-    SettingTable table;
-    table.add("Worker", subcommand::kAll,
-              {{"name", checked(text(c.name), check_node_name), ""},
-               {"address", text(c.address), ""},
-               {"hostDirectory", path(c.host_directory), ""},
-               {"servers", checked(repeated(c.servers), check_server), ""},
-               {"programs", repeated(c.programs), ""},
-               {"path", text(c.path), ""},
-               {"runtimeSocket", path(c.runtime_socket), ""},
-               {"labels", checked(repeated(c.labels), check_node_label), ""},
-               {"taints", checked(repeated(c.taints), check_node_taint), ""}});
-    return table;
+    SettingGroups table;
+    table.add("Worker", subcommand::kAll) = {
+        {"name", checked(text(c.name), check_node_name), ""},
+        {"address", text(c.address), ""},
+        {"hostDirectory", path(c.host_directory), ""},
+        {"servers", checked(repeated(c.servers), check_server), ""},
+        {"programs", repeated(c.programs), ""},
+        {"path", text(c.path), ""},
+        {"runtimeSocket", path(c.runtime_socket), ""},
+        {"labels", checked(repeated(c.labels), check_node_label), ""},
+        {"taints", checked(repeated(c.taints), check_node_taint), ""}};
+    return {std::move(table), subcommand::kAll};
 }
 
 }  // namespace
