@@ -66,6 +66,13 @@ int fail(const base::Error& cause) {
     return is_removed && tools::has_service_manager() ? EX_CONFIG : 1;
 }
 
+// An exit status that TRY can return. It reports the error before the caller's roles are destroyed.
+struct Exit {
+    Exit(int code) : status(code) {}
+    Exit(const base::Unexpected& failure) : status(fail(failure.error)) {}
+    int status;
+};
+
 void block_signals(sigset_t* set) {
     sigemptyset(set);
     sigaddset(set, SIGINT);
@@ -163,47 +170,42 @@ int restart_in_place() {
     return fail(base::errno_error(errno, "cannot restart " + g_command_line.front()));
 }
 
-int serve_store(const Config& config, const sigset_t& signals, std::atomic<bool>& restarts) {
-    auto store = tools::StoreRole::start(without_agent(config));
-    if (!store) return fail(store.error());
-    (*store)->on_end(stop_process, [&restarts] {
+Exit serve_store(const Config& config, const sigset_t& signals, std::atomic<bool>& restarts) {
+    TRY(const auto store, tools::StoreRole::start(without_agent(config)));
+    store->on_end(stop_process, [&restarts] {
         if (base::g_is_exiting) return;
         restarts = true;
         stop_process();
     });
-    const auto keys = keep_keys(config, store->get());
-    if (!keys) return fail(keys.error());
-    if (notify_when_serving(**store, signals)) wait_for_signal(signals);
-    (*store)->leave();
+    TRY(const auto keys, keep_keys(config, store.get()));
+    if (notify_when_serving(*store, signals)) wait_for_signal(signals);
+    store->leave();
     if (!restarts) serve_on(config, signals);
     return 0;
 }
 
-int run_store(const Config& config, const sigset_t& signals) {
+Exit run_store(const Config& config, const sigset_t& signals) {
     std::atomic<bool> restarts = false;
-    const int status = serve_store(config, signals, restarts);
+    const int status = serve_store(config, signals, restarts).status;
     return restarts && status == 0 ? restart_in_place() : status;
 }
 
-int run_apiserver(const Config& config, const sigset_t& signals) {
-    const auto keys = keep_keys(config, nullptr);
-    if (!keys) return fail(keys.error());
-    if (*keys && !wait_until_current([&] { return (*keys)->has_caught_up(); },
-                                     "the API server waits for the keyring: the datastore at "
-                                     "--store needs a quorum, and must trust --host-dir's keys",
-                                     signals))
+Exit run_apiserver(const Config& config, const sigset_t& signals) {
+    TRY(const auto keys, keep_keys(config, nullptr));
+    if (keys && !wait_until_current([&] { return keys->has_caught_up(); },
+                                    "the API server waits for the keyring: the datastore at "
+                                    "--store needs a quorum, and must trust --host-dir's keys",
+                                    signals))
         return 0;
-    auto api = tools::ApiRole::start(config, nullptr);
-    if (!api) return fail(api.error());
-    base::Result<std::unique_ptr<tools::ControlRole>> control = nullptr;
-    if (config.embeds_nodes)
-        control = tools::ControlRole::start(
-            config, {.controllers = true, .scheduler = true, .hollow_nodes = true},
-            {.api = api->get()});
-    if (!control) return fail(control.error());
+    TRY(const auto api, tools::ApiRole::start(config, nullptr));
+    constexpr tools::ControlRole::Parts kAll{
+        .controllers = true, .scheduler = true, .hollow_nodes = true};
+    TRY(const auto control, config.embeds_nodes
+                                ? tools::ControlRole::start(config, kAll, {.api = api.get()})
+                                : nullptr);
     wait_for_signal(signals);
-    (*api)->leave(true);
-    serve_on(config, signals, api->get());
+    api->leave(true);
+    serve_on(config, signals, api.get());
     return 0;
 }
 
@@ -245,83 +247,73 @@ void notify_when_ready(tools::ApiRole& api) {
     tools::notify_service_manager("READY=1");
 }
 
-int run_server(const Config& config, const sigset_t& signals) {
-    auto store = tools::StoreRole::start(config);
-    if (!store) return fail(store.error());
-    (*store)->on_end(stop_process, tools::restart_self);
-    const auto keys = keep_keys(config, store->get());
-    if (!keys) return fail(keys.error());
-    if (!config.serves_api()) return run_without_api(signals, **store, keys->get());
-    tools::NodeAgent* agent = (*store)->agent();
+Exit run_server(const Config& config, const sigset_t& signals) {
+    TRY(const auto store, tools::StoreRole::start(config));
+    store->on_end(stop_process, tools::restart_self);
+    TRY(const auto keys, keep_keys(config, store.get()));
+    if (!config.serves_api()) return run_without_api(signals, *store, keys.get());
+    tools::NodeAgent* agent = store->agent();
     if (agent != nullptr &&
         !wait_until_current([agent] { return agent->may_serve(); },
                             "the API server waits for a quorum, and for this node to have the "
                             "current cluster specification; see coxctl doctor",
                             signals))
         return 0;
-    auto api = tools::ApiRole::start(config, store->get());
-    if (!api) return fail(api.error());
-    base::Result<std::unique_ptr<tools::RoleSupervisor>> supervisor = nullptr;
-    base::Result<std::unique_ptr<tools::ControlRole>> control = nullptr;
-    if (config.isolates_roles())
-        supervisor = supervise_roles(config, **api, **store);
-    else
-        control = tools::ControlRole::start(config, {.controllers = true, .scheduler = true},
-                                            {.api = api->get(), .store = store->get()});
-    if (!supervisor) return fail(supervisor.error());
-    if (!control) return fail(control.error());
+    TRY(const auto api, tools::ApiRole::start(config, store.get()));
+    std::unique_ptr<tools::RoleSupervisor> supervisor;
+    std::unique_ptr<tools::ControlRole> control;
+    if (config.isolates_roles()) {
+        TRY(supervisor, supervise_roles(config, *api, *store));
+    } else {
+        TRY(control, tools::ControlRole::start(config, {.controllers = true, .scheduler = true},
+                                               {.api = api.get(), .store = store.get()}));
+    }
     if (agent != nullptr) agent->note_started();
-    notify_when_ready(**api);
+    notify_when_ready(*api);
     wait_for_signal(signals);
     tools::notify_service_manager("STOPPING=1");
     // Leases are given back first, so that another master takes over at once.
-    if (*supervisor) (*supervisor)->stop();
-    if (*control) (*control)->stop();
-    (*api)->leave((*store)->has_peers());
-    (*store)->leave();
-    serve_on(config, signals, api->get());
-    (*api)->stop();
-    if (*keys) (*keys)->stop();
-    (*store)->stop();
+    if (supervisor) supervisor->stop();
+    if (control) control->stop();
+    api->leave(store->has_peers());
+    store->leave();
+    serve_on(config, signals, api.get());
+    api->stop();
+    if (keys) keys->stop();
+    store->stop();
     return 0;
 }
 
 // `coxswain __rehearsal`, with the flags of `server`, for `coxctl migrate check`. Controllers and a
 // scheduler would act on the real cluster's webhooks, extenders and aggregated API servers.
-int run_rehearsal(const Config& config, const sigset_t& signals) {
+Exit run_rehearsal(const Config& config, const sigset_t& signals) {
     ::prctl(PR_SET_PDEATHSIG, SIGKILL);
     std::ofstream("/proc/self/oom_score_adj") << 1000;
-    auto store = tools::StoreRole::start(without_agent(config));
-    if (!store) return fail(store.error());
-    auto keys = tools::HostRole::start(config, store->get());
-    if (!keys) return fail(keys.error());
-    auto api = tools::ApiRole::start(config, store->get());
-    if (!api) return fail(api.error());
+    TRY(const auto store, tools::StoreRole::start(without_agent(config)));
+    TRY(const auto keys, tools::HostRole::start(config, store.get()));
+    TRY(const auto api, tools::ApiRole::start(config, store.get()));
     wait_for_signal(signals);
     return 0;
 }
 
 template <tools::ControlRole::Parts parts>
-int run_control(const Config& config, const sigset_t& signals) {
-    auto control = tools::ControlRole::start(config, parts, {});
-    if (!control) return fail(control.error());
+Exit run_control(const Config& config, const sigset_t& signals) {
+    TRY(const auto control, tools::ControlRole::start(config, parts, {}));
     wait_for_signal(signals);
     return 0;
 }
 
 // `coxswain __controllers` or `__scheduler`, with the flags of the server that started it.
-int run_supervised(tools::ConfigReader& reader, const sigset_t& signals, bool is_scheduler) {
-    auto channel = tools::RoleChannel::inherit();
-    if (!channel) return fail(channel.error());
+Exit run_supervised(tools::ConfigReader& reader, const sigset_t& signals, bool is_scheduler) {
+    TRY(const auto channel, tools::RoleChannel::inherit());
     pthread_setname_np(pthread_self(), is_scheduler ? "coxswain-sched" : "coxswain-ctrl");
     // When memory runs out, the kernel kills this process before the store's.
     std::ofstream("/proc/self/oom_score_adj") << 1000;
-    if (auto completed = tools::complete(reader, 0); !completed) return fail(completed.error());
-    const Config& config = reader.config;
-    auto control =
-        tools::ControlRole::start(config, {.controllers = !is_scheduler, .scheduler = is_scheduler},
-                                  {.supervisor = channel->get()});
-    if (!control) return fail(control.error());
+    TRY_VOID(tools::complete(reader, 0));
+    TRY(const auto control,
+        tools::ControlRole::start(reader.config,
+                                  {.controllers = !is_scheduler, .scheduler = is_scheduler},
+                                  {.supervisor = channel.get()}));
     int signal = 0;
     sigwait(&signals, &signal);
     base::g_is_exiting = true;
@@ -332,7 +324,7 @@ struct Command {
     const char* name;
     const char* help;
     tools::Commands id;
-    int (*run)(const Config&, const sigset_t&);
+    Exit (*run)(const Config&, const sigset_t&);
 };
 
 const Command kCommands[] = {
@@ -369,16 +361,14 @@ std::string version_line() {
     return fmt::format("coxswain {}", base::kVersion.text);
 }
 
-int run_command(const Command& command, tools::ConfigReader& reader, const sigset_t& signals) {
+Exit run_command(const Command& command, tools::ConfigReader& reader, const sigset_t& signals) {
     const Config& config = reader.config;
     g_given = reader.given();
     if (command.run == run_server && !config.host_dir.empty())
-        if (auto first = g_trial.emplace(config.host_dir).count_start(); !first)
-            return fail(first.error());
-    if (auto completed = tools::complete(reader, command.id); !completed)
-        return fail(completed.error());
-    if (auto ready = tools::HostRole::prepare(config); !ready) return fail(ready.error());
-    if (auto valid = tools::validate(config, command.id); !valid) return fail(valid.error());
+        TRY_VOID(g_trial.emplace(config.host_dir).count_start());
+    TRY_VOID(tools::complete(reader, command.id));
+    TRY_VOID(tools::HostRole::prepare(config));
+    TRY_VOID(tools::validate(config, command.id));
     LOG_INFO("main", "starting {}", version_line());
     if (api::emulated_release() != api::kNewestRelease)
         LOG_INFO("main", "emulating Kubernetes {}", api::emulated_release().text());
@@ -393,7 +383,7 @@ int run_command(const Command& command, tools::ConfigReader& reader, const sigse
     return command.run(config, signals);
 }
 
-int run_as(const tools::UpstreamProgram& program) {
+Exit run_as(const tools::UpstreamProgram& program) {
     const Command& command =
         *std::ranges::find(kCommands, std::string_view(program.command), &Command::name);
     sigset_t signals;
@@ -401,9 +391,8 @@ int run_as(const tools::UpstreamProgram& program) {
     program.follow_parent();
     CLI::App app;
     tools::CommandFlags flags(app, command.id | program.own_flags, command.name);
-    const auto runs = program.configure(std::span(g_command_line).subspan(1), app, flags);
-    if (!runs) return fail(runs.error());
-    if (!*runs) return 0;
+    TRY(const bool runs, program.configure(std::span(g_command_line).subspan(1), app, flags));
+    if (!runs) return 0;
     if (!flags.reader().config.is_test_fixture) base::use_huge_pages_when_busy();
     return run_command(command, flags.reader(), signals);
 }
@@ -449,7 +438,7 @@ int main(int argc, char** argv) {
     base::install_crash_handler(argv[0]);
     g_command_line.assign(argv, argv + argc);
     base::published_status().lock()->release = base::kVersion.text;
-    if (const auto program = tools::UpstreamProgram::find(argv[0])) return run_as(*program);
+    if (const auto program = tools::UpstreamProgram::find(argv[0])) return run_as(*program).status;
     const std::string_view first = argc > 1 ? argv[1] : "";
     if (first == "--version" || first == "version") return fmt::print("{}\n", version_line()), 0;
     const bool inspects = first == "__inspect-config";
@@ -501,10 +490,10 @@ int main(int argc, char** argv) {
         sigset_t signals;
         block_signals(&signals);
         base::use_huge_pages_when_busy();
-        if (is_supervised) return run_supervised(reader, signals, first == "__scheduler");
+        if (is_supervised) return run_supervised(reader, signals, first == "__scheduler").status;
         for (const auto& note : reader.upstream().notes())
             LOG_INFO("main", "{}", note);
-        return run_command(command, reader, signals);
+        return run_command(command, reader, signals).status;
     }
     return describe_all(argc, argv);
 }
