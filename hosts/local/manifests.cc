@@ -65,12 +65,12 @@ base::Result<json::value> write_manifest(const Cluster& cluster, const std::stri
 }
 
 base::Status apply_manifest(const Cluster& cluster, const Manifest& object) {
-    const std::string path = group_version_path(object.api_version);
-    const auto discovery = request_json(cluster, "GET", path);
-    if (!discovery && !api::is_not_found(discovery.error())) return discovery.error();
-    if (const auto collection =
-            collection_suffix(discovery.value_or(nullptr), {object.kind, object.namespace_name})) {
-        TRY_VOID(write_manifest(cluster, path + *collection, object));
+    std::map<std::string, json::value> discovery;  // not kept, because a CRD may follow
+    const auto collection =
+        find_collection(cluster.api(nullptr, std::chrono::minutes(1)), object.json, &discovery);
+    if (!collection) return api::from_status(api::to_status(collection.error()));
+    if (!collection->empty()) {
+        TRY_VOID(write_manifest(cluster, *collection, object));
         return {};
     }
     if (object.is_custom)

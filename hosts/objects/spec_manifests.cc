@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include <boost/algorithm/string/replace.hpp>
 #include <filesystem>
 #include <set>
 
@@ -63,24 +64,16 @@ base::Result<std::vector<SpecObject>> read_spec_objects(const Config& config) {
     return out;
 }
 
-// `discovery` caches the documents by their paths.
 base::Status apply_spec_object(const ApiEndpoint& api, const json::value& object,
                                std::map<std::string, json::value>* discovery) {
-    const std::string version = string_at(object, "/apiVersion");
-    const std::string group = group_version_path(version);
-    if (!discovery->contains(group)) {
-        const auto found = api.call("GET", group);
-        if (!found && !api::is_not_found(found.error())) return found.error();
-        (*discovery)[group] = found.value_or(nullptr);
-    }
-    const auto collection =
-        collection_suffix(discovery->at(group),
-                          {string_at(object, "/kind"), string_at(object, "/metadata/namespace")});
-    if (!collection) return base::not_found(fmt::format("{:?} has no such kind", version));
+    TRY(const std::string collection, find_collection(api, object, discovery));
+    if (collection.empty())
+        return base::not_found(
+            fmt::format("{:?} has no such kind", string_at(object, "/apiVersion")));
     const auto applied = api.call(
         "APPLY",
-        fmt::format("{}{}/{}?force=true&fieldManager=coxswain-manifests&fieldValidation=Strict",
-                    group, *collection, net::percent_encode(string_at(object, "/metadata/name"))),
+        fmt::format("{}/{}?force=true&fieldManager=coxswain-manifests&fieldValidation=Strict",
+                    collection, net::percent_encode(string_at(object, "/metadata/name"))),
         object);
     // Without the request's path, for which a condition has no room.
     return applied ? base::Status() : api::from_status(api::to_status(applied.error()));
@@ -115,25 +108,27 @@ base::Status apply_spec_manifests(const MasterHost& host) {
     return out;
 }
 
-std::string group_version_path(const std::string& api_version) {
-    const auto slash = api_version.find('/');
-    if (slash == api_version.npos) return "/api/" + net::percent_encode(api_version);
-    return "/apis/" + net::percent_encode(api_version.substr(0, slash)) + "/" +
-           net::percent_encode(api_version.substr(slash + 1));
-}
-
-std::optional<std::string> collection_suffix(const json::value& discovery,
-                                             const KindInNamespace& wanted) {
-    for (const json::value& resource : array_at(discovery, "/resources")) {
-        const std::string plural = string_at(resource, "/name");
-        if (string_at(resource, "/kind") != wanted.kind || plural.find('/') != plural.npos)
-            continue;
-        if (value_at(resource, "/namespaced") != true) return "/" + plural;
-        const std::string& space = wanted.namespace_name;
-        return "/namespaces/" + net::percent_encode(space.empty() ? "default" : space) + "/" +
-               plural;
+base::Result<std::string> find_collection(const ApiEndpoint& api, const json::value& object,
+                                          std::map<std::string, json::value>* discovery) {
+    const std::string version = string_at(object, "/apiVersion");
+    const std::string root = (version.find('/') == version.npos ? "/api/" : "/apis/") +
+                             boost::replace_first_copy(net::percent_encode(version), "%2F", "/");
+    if (!discovery->contains(root)) {
+        const auto found = api.call("GET", root);
+        if (!found && !api::is_not_found(found.error())) return found.error();
+        (*discovery)[root] = found.value_or(nullptr);
     }
-    return std::nullopt;
+    for (const json::value& resource : array_at(discovery->at(root), "/resources")) {
+        const std::string plural = string_at(resource, "/name");
+        if (string_at(resource, "/kind") != string_at(object, "/kind") ||
+            plural.find('/') != plural.npos)
+            continue;
+        if (value_at(resource, "/namespaced") != true) return root + "/" + plural;
+        const std::string space = string_at(object, "/metadata/namespace");
+        return root + "/namespaces/" + net::percent_encode(space.empty() ? "default" : space) +
+               "/" + plural;
+    }
+    return "";
 }
 
 }  // namespace tools

@@ -21,15 +21,9 @@ base::Status check_spec_manifests(const Config& config);
 // nothing.
 base::Status apply_spec_manifests(const MasterHost& host);
 
-// The path of the discovery document, such as /apis/apps/v1. Pure.
-std::string group_version_path(const std::string& api_version);
-
-struct KindInNamespace {
-    std::string kind;
-    std::string namespace_name;  // "": default
-};
-// What follows that path in the path of such objects; nullopt if `discovery` lacks the kind. Pure.
-std::optional<std::string> collection_suffix(const boost::json::value& discovery,
-                                             const KindInNamespace& wanted);
+// The path of the collection for `object`, by default in the namespace default. Empty if the API
+// lacks its kind. `discovery` caches the discovery documents by their paths.
+base::Result<std::string> find_collection(const ApiEndpoint& api, const boost::json::value& object,
+                                          std::map<std::string, boost::json::value>* discovery);
 
 }  // namespace tools
