@@ -28,8 +28,6 @@ namespace fs = std::filesystem;
 
 namespace {
 
-volatile std::sig_atomic_t g_vip_stops = 0;
-
 // HAProxy's health endpoint returns the digest of the configuration that it runs.
 constexpr const char* kDigestUrl = "http://127.0.0.1:6444/digest";
 constexpr const char* kDigestCondition = " if { path /digest }\n";
@@ -283,11 +281,10 @@ base::Status serve_vip(const std::string& directory, std::string files) {
     const std::string status = files + "/status";
     TRY_VOID(base::make_directories(files, 0700));
     TRY(const auto only_one, base::PlaceInUse::claim(files));
-    for (const int signal : {SIGTERM, SIGINT})
-        (void)std::signal(signal, [](int) { g_vip_stops = 1; });
+    note_interruptions({SIGTERM, SIGINT});
     VipService service(files);
     std::error_code ignored;
-    while (g_vip_stops == 0) {
+    while (g_is_interrupted == 0) {
         while (::waitpid(-1, nullptr, WNOHANG) > 0) {
         }
         execute_upgraded_program(directory, files);

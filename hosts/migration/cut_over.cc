@@ -99,7 +99,7 @@ class CutOver {
 
   private:
     base::Result<Rendezvous::Places> gather(const Rendezvous& rendezvous) const {
-        TRY(auto places, rendezvous.gather(own_));
+        TRY(auto places, rendezvous.wait(own_, Rendezvous::Stage::kPresent));
         TRY(const auto decided, rendezvous.decision());
         if (!decided.empty()) return decided;
         for (const auto& [id, place] : places) {
@@ -142,8 +142,9 @@ class CutOver {
                                                const Rendezvous::Places& places,
                                                const kvstore::SnapshotSummary& snapshot) {
         say("copied {} keys", snapshot.keys);
-        TRY(const auto decided,
-            rendezvous.decide(own_, [&] { return check_not_compacted(*node_.session, snapshot); }));
+        TRY(const auto decided, rendezvous.wait(own_, Rendezvous::Stage::kReady, [&] {
+            return check_not_compacted(*node_.session, snapshot);
+        }));
         if (decided != places) return base::Error(base::Code::kOutOfRange, "the members changed");
         if (!fenced_at_) fenced_at_ = std::chrono::steady_clock::now();
         TRY_VOID(rendezvous.fence());

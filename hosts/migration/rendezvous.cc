@@ -94,7 +94,8 @@ base::Result<Rendezvous::Places> Rendezvous::poll(bool is_ready, std::string* mi
 }
 
 base::Result<Rendezvous::Places> Rendezvous::wait(
-    const Place& own, bool is_ready, const std::function<base::Status()>& check) const {
+    const Place& own, Stage stage, const std::function<base::Status()>& check) const {
+    const bool is_ready = stage == Stage::kReady;
     std::string missing, reported;
     base::SteadyTime announced;
     const auto step = [&]() -> base::Result<Places> {
@@ -114,15 +115,6 @@ base::Result<Rendezvous::Places> Rendezvous::wait(
             return base::invalid_argument("the other nodes expect another name or address here");
         report_missing(command_, missing, &reported);
     }
-}
-
-base::Result<Rendezvous::Places> Rendezvous::gather(const Place& own) const {
-    return wait(own, false, nullptr);
-}
-
-base::Result<Rendezvous::Places> Rendezvous::decide(
-    const Place& own, const std::function<base::Status()>& check) const {
-    return wait(own, true, check);
 }
 
 base::Result<std::int64_t> Rendezvous::fence() const {

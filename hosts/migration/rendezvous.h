@@ -34,13 +34,14 @@ class Rendezvous {
 
     // Empty while there is none.
     base::Result<Places> decision() const;
-    // Waits without a deadline until the command runs on all nodes.
-    base::Result<Places> gather(const Place& own) const;
-    // Waits until all nodes have called this, and returns the decision. Gives up if `check` fails.
-    base::Result<Places> decide(const Place& own, const std::function<base::Status()>& check) const;
+    enum class Stage : std::uint8_t { kPresent, kReady };
+    // Waits without a deadline until all nodes have reached `stage`, and returns their places. For
+    // kReady, they are the decision. Gives up if `check` fails.
+    base::Result<Places> wait(const Place& own, Stage stage,
+                              const std::function<base::Status()>& check = nullptr) const;
     // Only after the decision. Returns the last revision, once this node's member is fenced.
     base::Result<std::int64_t> fence() const;
-    // Prevents a decision until this node calls decide() again. False if it is too late.
+    // Prevents a decision until this node calls wait() again. False if it is too late.
     base::Result<bool> withdraw() const;
 
   private:
@@ -49,8 +50,6 @@ class Rendezvous {
     base::Status announce(const Place& own, bool is_ready) const;
     // The result of wait(), or else the names of the members that are missing.
     base::Result<Places> poll(bool is_ready, std::string* missing) const;
-    base::Result<Places> wait(const Place& own, bool is_ready,
-                              const std::function<base::Status()>& check) const;
 
     StoreSession& member_;
     std::string command_;

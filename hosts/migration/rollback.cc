@@ -134,7 +134,7 @@ base::Status restore_etcd(MigratingNode* node) {
     TRY(const auto rendezvous, Rendezvous::open(session, kRollbackCommand));
     TRY(const auto decided, rendezvous.decision());
     if (decided.empty()) TRY_VOID(rehearse(node, host, store, session));
-    TRY(const auto places, rendezvous.decide(etcd_place(*node), nullptr));
+    TRY(const auto places, rendezvous.wait(etcd_place(*node), Rendezvous::Stage::kReady));
     TRY(const std::int64_t revision, rendezvous.fence());
     say("Coxswain no longer accepts writes");
     TRY_VOID(stage_etcd_data(*node, host, store, places, revision));

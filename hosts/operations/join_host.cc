@@ -49,18 +49,12 @@ base::Result<net::CertificateRequest> own_request(const MasterHost& host) {
     return out;
 }
 
-base::Result<hosts::JoinAnswer> ask(const MasterHost& host, const std::string& api,
-                                    const std::string& token, const std::string& authority,
-                                    const net::CertificateRequest& own) {
-    hosts::JoinRequest request;
-    request.token = token;
-    request.name = host.name();
-    request.addresses = {host.address()};
-    request.request = own.request;
-    net::ClientTls tls;
-    tls.ca = net::PemSource::from_text(authority);
+base::Result<hosts::JoinAnswer> ask(const MasterHost& host, const ApiEndpoint& api,
+                                    const std::string& token, const net::CertificateRequest& own) {
+    const hosts::JoinRequest request{token, host.name(), {host.address()}, own.request};
     const auto send = [&] {
-        return http_call(api + std::string(hosts::kJoinPath), tls, kCallTimeout, json_of(request));
+        return http_call(api.url + std::string(hosts::kJoinPath), api.tls, kCallTimeout,
+                         json_of(request));
     };
     // Just after a CA rotation, the listener presents its previous certificate until it reloads.
     TRY(const net::Response answer,
@@ -217,7 +211,7 @@ base::Result<std::unique_ptr<ClusterLock>> enter_cluster(MasterHost& host,
                                                          const JoinOptions& options,
                                                          const ApiEndpoint& api, bool repeats) {
     TRY(const net::CertificateRequest own, own_request(host));
-    TRY(const hosts::JoinAnswer answer, ask(host, api.url, options.token, api.tls.ca.pem, own));
+    TRY(const hosts::JoinAnswer answer, ask(host, api, options.token, own));
     TRY_VOID(write_files(host, answer, own.key));
     // Before the member is added: the cluster's settings may name files that this host lacks.
     TRY_VOID(check_config(host.config_file()));

@@ -68,14 +68,11 @@ base::Status wait_until_it_follows(const MasterHost& host, base::Millis patience
     const auto left = [until] {
         return std::chrono::duration_cast<base::Millis>(until - std::chrono::steady_clock::now());
     };
-    for (;;) {
+    for (;; std::this_thread::sleep_for(kPause)) {
         // Right after its start it knows of nobody.
         TRY(const Lag lag, measure_lag(host, std::max(left(), base::Millis(0))));
         if (lag.delay) return {};
-        if (left() > base::Millis(0)) {
-            std::this_thread::sleep_for(kPause);
-            continue;
-        }
+        if (left() > base::Millis(0)) continue;
         say("the standby is {} behind; run coxctl standby status to follow its progress",
             base::counted(lag.ahead.value_or(0), "revision"));
         return {};

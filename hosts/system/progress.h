@@ -17,6 +17,14 @@ void say(fmt::format_string<Args...> text, Args&&... args) {
     (void)std::fputs((fmt::format(text, std::forward<Args>(args)...) + "\n").c_str(), stderr);
 }
 
+// Set once a signal of note_interruptions() has arrived.
+inline volatile std::sig_atomic_t g_is_interrupted = 0;
+
+inline void note_interruptions(std::initializer_list<int> signals) {
+    for (const int signal : signals)
+        (void)std::signal(signal, [](int) { g_is_interrupted = 1; });
+}
+
 // Lets the command finish after its SSH connection has dropped.
 inline void survive_hangup() {
     (void)std::signal(SIGHUP, SIG_IGN);

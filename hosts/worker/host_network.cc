@@ -22,6 +22,7 @@ namespace tools {
 namespace {
 
 constexpr const char* kVxlanInterface = "flannel.1";
+const std::string kForwardingMark = std::string(kWorkerRun) + "/forwarding";
 
 bool control_interface(std::string_view name, unsigned long operation, ifreq* request) {
     name.copy(request->ifr_name, IFNAMSIZ - 1);
@@ -37,16 +38,12 @@ bool edit_forwarding(const WorkerView& view, const char* verb, const char* side)
                      view.cluster.pod_cidr, "--jump", "ACCEPT"});
 }
 
-bool has_forwarding_rules() {
-    return ::access((std::string(kWorkerRun) + "/forwarding").c_str(), F_OK) == 0;
-}
-
 }  // namespace
 
 void allow_forwarding(const WorkerView& view) {
     for (const char* side : {"--source", "--destination"})
         if (!edit_forwarding(view, "--check", side) && edit_forwarding(view, "--append", side))
-            (void)update_file(std::string(kWorkerRun) + "/forwarding", "");
+            (void)update_file(kForwardingMark, "");
 }
 
 base::Status set_up_network(const WorkerView& view) {
@@ -74,7 +71,7 @@ void remove_built_in_network(const WorkerView& view) {
         (void)run_tool({view.host.program("nft"), "delete table " + table});
     (void)remove_policy_rules(view.host);
     // The same rules may be the operator's.
-    if (has_forwarding_rules())
+    if (::access(kForwardingMark.c_str(), F_OK) == 0)
         for (const char* side : {"--source", "--destination"})
             edit_forwarding(view, "--delete", side);
     ::unlink(kOwnCniConfig);

@@ -30,8 +30,6 @@ using namespace std::chrono_literals;
 
 namespace {
 
-volatile std::sig_atomic_t g_worker_stops = 0;
-
 // For a profile that would replace the one that works.
 base::Status try_profile(const ClusterProfile& next, std::vector<std::string> servers) {
     ApiEndpoint api = node_api();
@@ -109,7 +107,7 @@ class WorkerService {
               const std::function<base::Status()>& work) {
         Step& state = steps_[name];
         if (state.problem.empty()) state.tolerated_since = std::chrono::steady_clock::now();
-        if (std::chrono::steady_clock::now() >= state.due && g_worker_stops == 0) {
+        if (std::chrono::steady_clock::now() >= state.due && g_is_interrupted == 0) {
             const base::Status done = work();
             std::string problem = done ? "" : done.error().message;
             std::ranges::replace(problem, '\n', ' ');
@@ -427,7 +425,7 @@ base::Result<bool> serve_until_stopped(const std::string& program) {
     TRY(ClusterProfile cluster, read_saved_profile());
     TRY(const auto balancer, LoopbackBalancer::start(kBalancerPort, node_api().tls));
     WorkerService service(*balancer, std::move(cluster));
-    for (const std::string stamp = stamp_of(program); g_worker_stops == 0;) {
+    for (const std::string stamp = stamp_of(program); g_is_interrupted == 0;) {
         while (::waitpid(-1, nullptr, WNOHANG) > 0) {
         }
         if (stamp_of(program) != stamp && run_tool({program, "worker", "--help"})) return true;
@@ -451,8 +449,7 @@ base::Status save_profile(const ClusterProfile& cluster) {
 }
 
 base::Status serve_worker() {
-    for (const int signal : {SIGTERM, SIGINT})
-        (void)std::signal(signal, [](int) { g_worker_stops = 1; });
+    note_interruptions({SIGTERM, SIGINT});
     ::umask(022);  // containers inherit it
     const std::string program = coxctl_program();
     TRY(const bool is_upgraded, serve_until_stopped(program));

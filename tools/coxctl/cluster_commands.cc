@@ -74,8 +74,6 @@ base::Status down(const std::string& directory, bool remove) {
     return {};
 }
 
-volatile std::sig_atomic_t g_is_stopping = 0;
-
 // In the foreground: until a signal, or until no member runs.
 base::Status announce_and_serve(const Cluster& cluster, const StartFlags& flags) {
     if (cluster.members().size() == 1)
@@ -90,7 +88,7 @@ base::Status announce_and_serve(const Cluster& cluster, const StartFlags& flags)
                    shell_word(cluster.directory()),
                    flags.foreground ? "the cluster is ready\n" : "");
     std::fflush(stdout);
-    while (flags.foreground && g_is_stopping == 0) {
+    while (flags.foreground && g_is_interrupted == 0) {
         if (!cluster.is_running())
             return base::unavailable("every member has exited; see " + cluster.daemon("m1").log());
         std::this_thread::sleep_for(base::Millis(100));
@@ -99,9 +97,7 @@ base::Status announce_and_serve(const Cluster& cluster, const StartFlags& flags)
 }
 
 base::Status up(StartFlags flags) {
-    if (flags.foreground)
-        for (const int signal : {SIGINT, SIGTERM, SIGHUP})
-            std::signal(signal, [](int) { g_is_stopping = 1; });
+    if (flags.foreground) note_interruptions({SIGINT, SIGTERM, SIGHUP});
     TRY(auto manifests, read_fixture(&flags));
     bool is_new = false;
     TRY(Cluster cluster, prepare_cluster(flags, &is_new));

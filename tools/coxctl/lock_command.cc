@@ -12,6 +12,7 @@
 
 #include "base/blocking.h"
 #include "hosts/local/owned.h"
+#include "hosts/system/progress.h"
 #include "kvstore/mvcc/schema.h"
 #include "tools/coxctl/commands.h"
 #include "tools/coxctl/responses.h"
@@ -38,8 +39,6 @@ struct LockState {
     std::atomic<bool> is_held = false;
     std::atomic<bool> is_released = false;
 };
-
-volatile std::sig_atomic_t g_is_interrupted = 0;
 
 class LockHolder {
   public:

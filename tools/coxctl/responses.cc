@@ -35,10 +35,7 @@ bool print_for_write_out(const google::protobuf::Message& response) {
 
 base::Status print_response(const google::protobuf::Message& response,
                             const boost::json::object& json, const std::string& text) {
-    if (as_json())
-        print_json(json);
-    else if (!print_for_write_out(response))
-        fmt::print("{}", text);
+    if (as_json() || !print_for_write_out(response)) (void)print_result(json, text);
     (void)std::fflush(stdout);
     return {};
 }

@@ -269,7 +269,7 @@ struct ApiLoop {
         // Where the store has no leader, nobody would answer.
         if (store) patience.every(kPatience, [this] { store->give_up(); });
         co_await tasks.stop();
-        if (roles) co_await roles->stop();
+        if (roles) co_await roles->http().stop(base::Millis(0));
     }
 
     base::Awaitable<void> stop_server() {

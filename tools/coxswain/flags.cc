@@ -22,10 +22,6 @@ std::string variable_of(const std::string& name) {
     return out;
 }
 
-Texts texts_given(const CLI::Option& flag, const Binding& value) {
-    return value.is_list() ? flag.results() : Texts{flag.results().back()};
-}
-
 void publish_flags(const SettingReader& reader, const std::string& config_file) {
     std::map<std::string, std::string> flags{{"config", config_file}};
     for (const SettingDeclaration& setting : reader.table().all()) {
@@ -77,7 +73,8 @@ base::Status CommandFlags::read(std::string_view log_name) {
             if (flag->empty() ||
                 from_environment == (std::ranges::count(app_.parse_order(), flag) > 0))
                 continue;
-            reader_.add(setting.name, {texts_given(*flag, setting.value),
+            const Texts& all = flag->results();
+            reader_.add(setting.name, {setting.value.is_list() ? all : Texts{all.back()},
                                        from_environment ? flag->get_envname() : ""});
         }
     };

@@ -43,11 +43,9 @@ std::string own_api_url(const Config& c) {
     const auto known = net::Endpoint::parse(client_url(c));
     const auto api = net::Endpoint::parse(c.api.listen_api);
     if (!known || !api) return {};
-    if (!c.store_endpoints.empty()) {
-        const std::string& host = is_everywhere(api->host) ? c.api.advertise_address : api->host;
-        return "https://" + net::Endpoint{host, api->port}.to_string();
-    }
-    return "https://" + net::Endpoint{known->host, api->port}.to_string();
+    const std::string& listened = is_everywhere(api->host) ? c.api.advertise_address : api->host;
+    const std::string& host = c.store_endpoints.empty() ? known->host : listened;
+    return "https://" + net::Endpoint{host, api->port}.to_string();
 }
 
 base::Result<hosts::KeeperOptions> keeper_options(const Config& c) {

@@ -40,10 +40,6 @@ base::Status RoleListener::listen(const std::vector<net::Server*>& workers) {
     return {};
 }
 
-base::Awaitable<void> RoleListener::stop() {
-    return http_.stop(base::Millis(0));
-}
-
 RoleAccess RoleListener::access(const ElectedRole& role) const {
     const bool is_scheduler = std::string_view(role.name) == kSchedulerRole.name;
     return {port_, is_scheduler ? scheduler_secret_ : controllers_secret_};

@@ -27,9 +27,8 @@ class RoleListener {
 
     // As net::Server's.
     base::Status listen(const std::vector<net::Server*>& workers);
+    // Await its stop() before destruction.
     net::Server& http() { return http_; }
-    // Await it before destruction.
-    base::Awaitable<void> stop();
     // Any thread, after listen().
     RoleAccess access(const ElectedRole& role) const;
 

@@ -45,15 +45,6 @@ std::string advertised_peer(const Config& c) {
     return (c.insecure ? "http://" : "https://") + c.store.listen_peer;
 }
 
-std::string peers_file(const Config& c) {
-    return c.host_dir.empty() ? "" : host_files(c).path(kKnownPeersFile);
-}
-
-// For calls to the other members' client ports.
-std::optional<net::ClientTls> member_client_tls(const Config& c) {
-    return c.uses_tls(client_url(c)) ? std::optional(c.tls.client()) : std::nullopt;
-}
-
 std::optional<net::ClientTls> peer_client_tls(const Config& c) {
     if (!c.uses_tls(c.store.listen_peer)) return std::nullopt;
     net::ClientTls out = c.peer_files().client();
@@ -62,6 +53,9 @@ std::optional<net::ClientTls> peer_client_tls(const Config& c) {
 }
 
 IdentityOptions identity_options(const Config& c) {
+    // For calls to the other members' client ports.
+    const auto tls = c.uses_tls(client_url(c)) ? std::optional(c.tls.client()) : std::nullopt;
+    const std::string peers = c.host_dir.empty() ? "" : host_files(c).path(kKnownPeersFile);
     return {c.name,
             c.store.data_dir,
             c.store.cluster_token,
@@ -69,8 +63,8 @@ IdentityOptions identity_options(const Config& c) {
             c.store.initial_cluster,
             c.store.join,
             c.store.join_user,
-            member_client_tls(c),
-            peers_file(c),
+            tls,
+            peers,
             peer_client_tls(c),
             c.store.join_peers};
 }

@@ -40,8 +40,6 @@ struct Flags {
     std::string versus_user;
 };
 
-volatile std::sig_atomic_t g_is_interrupted = 0;
-
 // The first signal ends the load, so that the keys can be removed. A second one ends the process.
 void catch_interruptions() {
     struct sigaction action {};
