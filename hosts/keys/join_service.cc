@@ -136,9 +136,7 @@ base::Task<void> JoinService::use_token(JoinRequest request) {
                                   "the join token is unknown or has expired; run coxctl token "
                                   "create on a control-plane node to get a new one");
         CO_TRY(JoinToken token, decode_token(found.kvs(0).value()));
-        JoinToken::Use by;
-        by.name = request.name;
-        by.key = base::hex_encode(base::sha256(request.request));
+        JoinToken::Use by{request.name, base::hex_encode(base::sha256(request.request))};
         CO_TRY_VOID(use(&token, request.token, std::move(by)));
         pb::TxnRequest txn = put_at(found.kvs(0).mod_revision(), key, tools::json_of(token));
         CO_TRY(const auto done, co_await store_->txn(std::move(txn)));

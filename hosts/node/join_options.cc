@@ -18,8 +18,7 @@ constexpr std::int64_t kMostClockSeconds = 120;
 
 // The cluster's CA, whose digest is --ca-hash. No other CA is trusted.
 base::Result<std::string> find_authority(const std::string& api, const std::string& ca_hash) {
-    net::ClientTls anybody;
-    anybody.skip_verify = true;
+    const net::ClientTls anybody{.skip_verify = true};
     auto answer = http_call(api + std::string(hosts::kAuthorityPath), anybody, kCallTimeout);
     if (!answer) return answer.error().with_context(api);
     if (answer->status != 200)

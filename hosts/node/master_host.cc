@@ -205,10 +205,7 @@ std::string MasterHost::url(std::uint16_t port) const {
 }
 
 net::TlsFiles MasterHost::tls() const {
-    net::TlsFiles out;
-    out.ca = files_.authority();
-    out.certificate = out.key = files_.master();
-    return out;
+    return {.ca = files_.authority(), .certificate = files_.master(), .key = files_.master()};
 }
 
 net::ClientTls MasterHost::api_tls() const {
@@ -225,11 +222,7 @@ base::Status MasterHost::check_serves_api() const {
 }
 
 hosts::HostIdentity MasterHost::identity(const hosts::Keyring& keyring) const {
-    hosts::HostIdentity out;
-    out.name = options_.name;
-    out.addresses = {options_.address};
-    out.api_url = hosts::api_url(keyring, api_url());
-    return out;
+    return {options_.name, {options_.address}, hosts::api_url(keyring, api_url())};
 }
 
 std::vector<std::pair<std::string, std::string>> MasterHost::address_lines() const {

@@ -300,12 +300,10 @@ base::Result<kvstore::Salvaged> salvage_data(const MasterHost& host, const std::
     TRY(const std::string text, base::read_file(host.data_dir() + "/identity"));
     TRY(const Identity identity, decode_identity(text));
     TRY(const auto ours, base::PlaceInUse::claim(host.data_dir()));
-    kvstore::SalvageOptions options;
-    options.directory = host.data_dir();
-    options.cluster_id = identity.cluster;
-    options.id = raft::NodeId(identity.id);
-    options.snapshots = {host.state(), name, 0};
-    return kvstore::salvage(options);
+    return kvstore::salvage({.directory = host.data_dir(),
+                             .cluster_id = identity.cluster,
+                             .id = raft::NodeId(identity.id),
+                             .snapshots = {host.state(), name, 0}});
 }
 
 base::Status restore_data(const MasterHost& host, const std::string& snapshot) {

@@ -4,14 +4,9 @@
 
 namespace tools {
 
-namespace {
-
-using namespace binding;
-using namespace subcommand;
-
-}  // namespace
-
 void declare_datastore(Config& c, SettingGroups& table) {
+    using namespace binding;
+    using namespace subcommand;
     auto& store = c.store;
     table.add("Datastore membership", kWithStore) = {
         {"data-dir",

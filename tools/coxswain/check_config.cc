@@ -78,8 +78,7 @@ base::Task<void> check_data(base::Loop* loop, const Config* config, std::string 
     if (data != kRunningDatastore) co_return co_await check_snapshot(transformer.providers(), data);
     // Before a migration, etcd has no keyring.
     if (!config->host_dir.empty()) (void)co_await transformer.load_stored_keys(true);
-    encryption::ReadabilityScan scan;
-    scan.providers = transformer.providers();
+    encryption::ReadabilityScan scan{.providers = transformer.providers()};
     const auto unreadable = co_await encryption::find_unreadable(store.get(), std::move(scan));
     if (!unreadable && inspects)
         co_return unreadable.error().with_context("cannot read the stored objects");

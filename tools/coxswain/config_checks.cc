@@ -59,10 +59,9 @@ base::Status check_pair(const std::string& certificate, const std::string& key,
     if (certificate.empty() && key.empty()) return {};
     TRY_VOID(check_file(certificate, (name + certificate_suffix).c_str()));
     TRY_VOID(check_file(key, (name + key_suffix).c_str()));
-    net::ServerTls tls;
-    tls.certificate = net::PemSource::from_file(certificate);
-    tls.key = net::PemSource::from_file(key);
-    const auto loaded = net::TlsContext::for_server(std::move(tls));
+    const auto loaded =
+        net::TlsContext::for_server({.certificate = net::PemSource::from_file(certificate),
+                                     .key = net::PemSource::from_file(key)});
     return loaded ? base::Status() : loaded.error().with_context(name + certificate_suffix);
 }
 
