@@ -18,9 +18,6 @@
 
 namespace tools {
 
-namespace fs = std::filesystem;
-namespace json = boost::json;
-
 namespace {
 
 base::Result<Spec> requested_spec(const json::value& request) {

@@ -33,8 +33,6 @@
 
 namespace tools {
 
-namespace json = boost::json;
-
 namespace {
 
 constexpr std::size_t kMaxProbes = 128;  // each has a thread

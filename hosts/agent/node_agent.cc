@@ -22,8 +22,6 @@
 
 namespace tools {
 
-namespace json = boost::json;
-
 namespace {
 
 constexpr std::size_t kMaxRequestBytes = std::size_t{4} << 20;

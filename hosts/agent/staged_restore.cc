@@ -22,9 +22,6 @@
 
 namespace tools {
 
-namespace fs = std::filesystem;
-namespace json = boost::json;
-
 namespace {
 
 // Inside the data directory, which may be a mount point.

@@ -17,8 +17,6 @@
 
 namespace tools {
 
-namespace json = boost::json;
-
 namespace {
 
 base::Result<HaproxyOptions> backends_at(const std::string& server, const net::ClientTls& tls) {

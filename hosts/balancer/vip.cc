@@ -24,8 +24,6 @@
 
 namespace tools {
 
-namespace fs = std::filesystem;
-
 namespace {
 
 // HAProxy's health endpoint returns the digest of the configuration that it runs.

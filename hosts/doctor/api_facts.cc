@@ -16,8 +16,6 @@
 
 namespace tools {
 
-namespace json = boost::json;
-
 namespace {
 
 // It meets the restricted Pod Security Standard. No node has the label.

@@ -23,9 +23,6 @@
 
 namespace tools {
 
-namespace json = boost::json;
-namespace pb = etcdserverpb;
-
 namespace {
 
 // For ending the calls and printing the verdict.

@@ -14,8 +14,6 @@
 
 namespace tools {
 
-namespace json = boost::json;
-
 namespace {
 
 constexpr std::size_t kTarBlock = 512;

@@ -11,11 +11,10 @@
 #include "hosts/keys/join.h"
 #include "hosts/keys/keyring.h"
 #include "hosts/keys/stored_keyring.h"
+#include "hosts/system/aliases.h"
 #include "kvstore/admin/rpc_table.h"
 
 namespace tools {
-
-namespace pb = etcdserverpb;
 
 namespace {
 

@@ -20,8 +20,6 @@
 
 namespace tools {
 
-namespace fs = std::filesystem;
-
 namespace {
 
 // While it exists in a moved directory, it holds the data, and the members' directories do not.

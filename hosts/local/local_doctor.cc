@@ -18,8 +18,6 @@
 
 namespace tools {
 
-namespace pb = etcdserverpb;
-
 namespace {
 
 struct LocalMember {

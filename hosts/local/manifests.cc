@@ -18,8 +18,6 @@
 
 namespace tools {
 
-namespace json = boost::json;
-
 namespace {
 
 // Errors have only the server's message, because the caller names the manifest.

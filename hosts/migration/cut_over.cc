@@ -19,8 +19,6 @@
 
 namespace tools {
 
-namespace fs = std::filesystem;
-
 namespace {
 
 constexpr base::Millis kRetryTime{30'000};

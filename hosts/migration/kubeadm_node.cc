@@ -20,8 +20,6 @@
 
 namespace tools {
 
-namespace fs = std::filesystem;
-
 namespace {
 
 base::Result<std::string> read_flag_file(const StaticPod& pod, const std::string& flag) {

@@ -12,9 +12,6 @@
 
 namespace tools {
 
-namespace fs = std::filesystem;
-namespace json = boost::json;
-
 namespace {
 
 base::Status load_step(MigratingNode* node) {

@@ -14,9 +14,6 @@
 
 namespace tools {
 
-namespace fs = std::filesystem;
-namespace json = boost::json;
-
 namespace {
 
 base::Status check_no_etcd_users(ImportSource& source) {

@@ -21,9 +21,6 @@
 
 namespace tools {
 
-namespace fs = std::filesystem;
-namespace json = boost::json;
-
 namespace {
 
 class Rehearsal {

@@ -10,8 +10,6 @@
 
 namespace tools {
 
-namespace pb = etcdserverpb;
-
 namespace {
 
 constexpr base::Millis kStorePatience{60'000};

@@ -15,8 +15,6 @@
 
 namespace tools {
 
-namespace fs = std::filesystem;
-
 namespace {
 
 constexpr const char* kRollbackCommand = "coxctl migrate rollback";

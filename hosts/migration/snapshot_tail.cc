@@ -3,11 +3,10 @@
 #include <fmt/format.h>
 
 #include "base/blocking.h"
+#include "hosts/system/aliases.h"
 #include "kvstore/admin/key_calls.h"
 
 namespace tools {
-
-namespace pb = etcdserverpb;
 
 namespace {
 

@@ -10,8 +10,6 @@
 
 namespace tools {
 
-namespace pb = etcdserverpb;
-
 namespace {
 
 constexpr std::chrono::seconds kLockTtl{6};  // on a fast datastore

@@ -9,8 +9,6 @@
 
 namespace tools {
 
-namespace json = boost::json;
-
 base::Result<json::value> call_api(const MasterHost& host, const std::string& method,
                                    const std::string& path, const json::value& body) {
     return ApiEndpoint{host.api_url(), host.api_tls()}.call(method, path, body);

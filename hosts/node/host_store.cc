@@ -7,8 +7,6 @@
 
 namespace tools {
 
-namespace pb = etcdserverpb;
-
 base::Result<Target> host_target(const MasterHost& host, std::vector<std::string> urls) {
     if (urls.empty()) urls = host.stores();
     return target_at(urls, host.tls());

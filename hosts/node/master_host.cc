@@ -23,8 +23,6 @@
 
 namespace tools {
 
-namespace fs = std::filesystem;
-
 namespace {
 
 constexpr const char* kState = "/var/lib/coxswain";

@@ -10,6 +10,7 @@
 
 #include "base/loop.h"
 #include "hosts/keys/host_files.h"
+#include "hosts/system/aliases.h"
 #include "hosts/system/daemon.h"
 #include "hosts/settings/config_reader.h"
 #include "hosts/system/errors.h"

@@ -22,8 +22,6 @@
 
 namespace tools {
 
-namespace fs = std::filesystem;
-
 namespace {
 
 constexpr const char* kUnits = "/etc/systemd/system/";

@@ -12,8 +12,6 @@
 
 namespace tools {
 
-namespace json = boost::json;
-
 namespace {
 
 base::Result<std::string> message_key(const hosts::HostFiles& files, const std::string& purpose) {

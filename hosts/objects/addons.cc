@@ -17,8 +17,6 @@
 
 namespace tools {
 
-namespace json = boost::json;
-
 namespace {
 
 static_assert(std::size(kKubeProxyVersions) ==

@@ -15,8 +15,6 @@
 
 namespace tools {
 
-namespace json = boost::json;
-
 namespace {
 
 constexpr const char* kKubeadmConfig = "/api/v1/namespaces/kube-system/configmaps/kubeadm-config";

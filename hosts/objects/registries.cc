@@ -14,8 +14,6 @@
 
 namespace tools {
 
-namespace json = boost::json;
-
 namespace {
 
 bool is_registry_host(const std::string& text) {

@@ -14,8 +14,6 @@
 
 namespace tools {
 
-namespace json = boost::json;
-
 namespace {
 
 struct SpecObject {

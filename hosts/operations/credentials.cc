@@ -19,8 +19,6 @@
 
 namespace tools {
 
-namespace json = boost::json;
-
 namespace {
 
 constexpr const char* kSystemSecrets = "/api/v1/namespaces/kube-system/secrets";

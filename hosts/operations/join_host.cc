@@ -22,8 +22,6 @@
 
 namespace tools {
 
-namespace pb = etcdserverpb;
-
 namespace {
 
 constexpr base::Millis kReadyTimeout{60'000};

@@ -19,8 +19,6 @@
 
 namespace tools {
 
-namespace fs = std::filesystem;
-
 namespace {
 
 base::Error only_node_error() {

@@ -9,10 +9,9 @@
 
 #include "hosts/settings/config_reader.h"
 #include "hosts/settings/hazards.h"
+#include "hosts/system/aliases.h"
 
 namespace tools {
-
-namespace json = boost::json;
 
 namespace {
 

@@ -31,7 +31,6 @@
 
 namespace tools {
 
-namespace fs = std::filesystem;
 namespace {
 
 constexpr base::Millis kReadyTimeout{60'000};

@@ -21,9 +21,6 @@
 
 namespace tools {
 
-namespace json = boost::json;
-namespace pb = etcdserverpb;
-
 namespace {
 
 // More than the cluster writes until the commit, so no resourceVersion is used twice.

@@ -24,8 +24,6 @@
 
 namespace tools {
 
-namespace json = boost::json;
-
 namespace {
 
 constexpr base::Millis kApplyTimeout{90'000};

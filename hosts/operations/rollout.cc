@@ -20,9 +20,6 @@
 
 namespace tools {
 
-namespace json = boost::json;
-namespace pb = etcdserverpb;
-
 namespace {
 
 // A node waits this much longer for its confirmation than coxctl waits for the node.

@@ -15,10 +15,9 @@
 #include "hosts/settings/config_lines.h"
 #include "hosts/settings/config_reader.h"
 #include "hosts/settings/settings.h"
+#include "hosts/system/aliases.h"
 
 namespace tools {
-
-namespace fs = std::filesystem;
 
 namespace {
 

@@ -5,10 +5,9 @@
 #include "base/quarantine.h"
 #include "hosts/coordination/put_at.h"
 #include "hosts/supervisor/role_channel.h"
+#include "hosts/system/aliases.h"
 
 namespace tools {
-
-namespace pb = etcdserverpb;
 
 namespace {
 

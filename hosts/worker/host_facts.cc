@@ -20,8 +20,6 @@
 
 namespace tools {
 
-namespace fs = std::filesystem;
-
 namespace {
 
 enum class Need { kAlways, kOwnRuntime, kBuiltInNetwork, kOptional };

@@ -12,8 +12,6 @@
 
 namespace tools {
 
-namespace json = boost::json;
-
 namespace {
 
 // Unlike net::make_request(), with the group of nodes.

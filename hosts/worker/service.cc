@@ -25,7 +25,6 @@
 
 namespace tools {
 
-namespace json = boost::json;
 using namespace std::chrono_literals;
 
 namespace {

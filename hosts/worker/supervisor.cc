@@ -10,8 +10,6 @@
 
 namespace tools {
 
-namespace fs = std::filesystem;
-
 namespace {
 
 // For the programs that one runs: containerd its shim, kube-proxy nft, and flanneld iptables.

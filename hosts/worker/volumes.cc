@@ -19,8 +19,6 @@
 
 namespace tools {
 
-namespace json = boost::json;
-
 namespace {
 
 constexpr std::uint64_t kFullMiB = 64;

@@ -29,9 +29,6 @@
 
 namespace tools {
 
-namespace fs = std::filesystem;
-namespace json = boost::json;
-
 namespace {
 
 constexpr const char* kWorkerUnit = "coxswain-worker.service";

@@ -19,9 +19,6 @@
 
 namespace tools {
 
-namespace pb = etcdserverpb;
-namespace json = boost::json;
-
 namespace {
 
 base::Status compact(std::int64_t revision, bool physical) {

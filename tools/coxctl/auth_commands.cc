@@ -15,9 +15,6 @@
 
 namespace tools {
 
-namespace pb = etcdserverpb;
-namespace json = boost::json;
-
 namespace {
 
 struct AuthFlags {

@@ -8,11 +8,10 @@
 
 #include "base/bytes.h"
 #include "base/check.h"
+#include "hosts/system/aliases.h"
 #include "tools/coxctl/output.h"
 
 namespace tools {
-
-namespace json = boost::json;
 
 namespace {
 

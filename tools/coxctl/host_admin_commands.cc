@@ -29,8 +29,6 @@
 
 namespace tools {
 
-namespace json = boost::json;
-
 namespace {
 
 struct Flags {

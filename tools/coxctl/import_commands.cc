@@ -15,8 +15,6 @@
 
 namespace tools {
 
-namespace json = boost::json;
-
 namespace {
 
 struct ImportFlags {

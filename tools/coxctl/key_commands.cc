@@ -17,9 +17,6 @@
 
 namespace tools {
 
-namespace pb = etcdserverpb;
-namespace json = boost::json;
-
 namespace {
 
 struct KeyFlags {

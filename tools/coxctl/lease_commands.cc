@@ -13,9 +13,6 @@
 
 namespace tools {
 
-namespace pb = etcdserverpb;
-namespace json = boost::json;
-
 namespace {
 
 bool is_simple_write_out() {

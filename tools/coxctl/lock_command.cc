@@ -21,8 +21,6 @@
 
 namespace tools {
 
-namespace pb = etcdserverpb;
-
 namespace {
 
 constexpr base::Millis kLockPoll{20};

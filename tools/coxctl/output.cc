@@ -12,10 +12,9 @@
 #include "base/bytes.h"
 #include "base/check.h"
 #include "base/file.h"
+#include "hosts/system/aliases.h"
 
 namespace tools {
-
-namespace json = boost::json;
 
 namespace {
 

@@ -14,8 +14,6 @@
 
 namespace tools {
 
-namespace json = boost::json;
-
 namespace {
 
 // Needs no quorum. If this node's member is down, it asks the others that this host remembers.

@@ -14,8 +14,6 @@
 
 namespace tools {
 
-namespace json = boost::json;
-
 namespace {
 
 constexpr base::Millis kPatience{10'000};

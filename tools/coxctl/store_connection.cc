@@ -7,8 +7,6 @@
 
 namespace tools {
 
-namespace pb = etcdserverpb;
-
 namespace {
 
 net::GrpcChannelOptions channel_options(const Target& target) {

@@ -13,9 +13,6 @@
 
 namespace tools {
 
-namespace pb = etcdserverpb;
-namespace json = boost::json;
-
 namespace {
 
 // `key = value`, `mod(key) > 3`, `version(key) = 0`, `create(key) = 5`, `lease(key) = 0`.

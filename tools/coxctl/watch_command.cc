@@ -19,8 +19,6 @@
 
 namespace tools {
 
-namespace pb = etcdserverpb;
-
 namespace {
 
 struct KeyWatch {

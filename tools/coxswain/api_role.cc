@@ -388,7 +388,6 @@ base::Result<std::unique_ptr<ApiRole>> ApiRole::start(const Config& config, Stor
 
 // Whether the file can be appended to, or created with its parents. Changes nothing.
 static base::Status check_writable(const std::string& path) {
-    namespace fs = std::filesystem;
     std::error_code ec;
     const fs::path file = fs::absolute(path, ec);
     fs::path existing = file;

@@ -10,12 +10,12 @@
 
 #include "api/codec/yaml.h"
 #include "base/file.h"
+#include "hosts/system/aliases.h"
 #include "hosts/upstream_flags/table.h"
 
 namespace tools {
 namespace {
 
-namespace json = boost::json;
 namespace upstream = hosts::upstream_flags;
 
 // Removes the flag from the arguments, and returns its last value, or else its variable's.

@@ -8,6 +8,7 @@
 #include "api/codec/wire.h"
 #include "base/blocking.h"
 #include "base/random.h"
+#include "hosts/system/aliases.h"
 #include "kvstore/errors.h"
 #include "kvstore/mvcc/schema.h"
 #include "kvstore/proto/rpc.pb.h"
@@ -15,7 +16,6 @@
 namespace tools::bench {
 namespace {
 
-namespace pb = etcdserverpb;
 using std::chrono::steady_clock;
 
 // Values are windows of so many random bytes, so that neither the log nor a table compresses them.
