@@ -46,4 +46,16 @@ std::vector<MemberState> print_checkup(const std::string& directory, std::string
 // Writes a gzipped tar archive with the findings, the facts, the metrics and this node's log.
 base::Status write_support_bundle(const MasterHost& host, Facts facts, const std::string& path);
 
+// The output that the diagnoses of hosts and of local clusters share.
+
+// The verdict, the findings, and what was not checked. Pure.
+boost::json::value diagnosis_json(const Diagnosis& diagnosis);
+
+// Each with its name and its content.
+using SupportFiles = std::vector<std::pair<std::string, std::string>>;
+
+// Writes `files` as a gzipped tar archive that only its owner can read. In those whose
+// names end with "log", URLs lose their paths, which may be secrets.
+base::Status write_support_archive(const SupportFiles& files, const std::string& path);
+
 }  // namespace tools

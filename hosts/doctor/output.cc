@@ -1,7 +1,5 @@
 // The findings as text, as JSON, and in a support bundle.
 
-#include "hosts/doctor/output.h"
-
 #include <boost/json.hpp>
 #include <numeric>
 

@@ -9,7 +9,6 @@
 #include "client/kubeconfig.h"
 #include "hosts/doctor/api_facts.h"
 #include "hosts/doctor/checks.h"
-#include "hosts/doctor/output.h"
 #include "hosts/local/cluster.h"
 #include "hosts/node/member_warning.h"
 #include "hosts/supervisor/quarantine.h"

@@ -1,11 +1,10 @@
-#include "hosts/local/local_webhooks.h"
-
 #include <fmt/format.h>
 
 #include <boost/json/value.hpp>
 
 #include "base/bytes.h"
 #include "base/file.h"
+#include "hosts/local/manifests.h"
 #include "net/pki.h"
 
 namespace tools {

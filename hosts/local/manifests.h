@@ -39,4 +39,11 @@ struct ClusterFixture {
 // since their servers do not run yet. An error names the file and the object.
 base::Status apply_manifests(const Cluster& cluster, std::vector<Manifest> manifests);
 
+// Lets a process on this machine serve the webhooks of a local cluster's manifests.
+// Writes tls.crt, tls.key and ca.crt for 127.0.0.1 into `directory`, which it creates. Each
+// admission or conversion webhook in `manifests` that names a Service gets that CA, and a URL with
+// its path on `port` of that address. Returns the number of those webhooks.
+base::Result<int> redirect_webhooks(std::uint16_t port, const std::string& directory,
+                                    std::vector<Manifest>* manifests);
+
 }  // namespace tools

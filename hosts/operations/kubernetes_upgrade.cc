@@ -1,11 +1,10 @@
-#include "hosts/operations/kubernetes_upgrade.h"
-
 #include <algorithm>
 
 #include "hosts/doctor/api_facts.h"
 #include "hosts/node/config_check.h"
 #include "hosts/objects/derived_objects.h"
 #include "hosts/operations/rollout.h"
+#include "hosts/operations/upgrade.h"
 #include "hosts/system/progress.h"
 #include "hosts/system/retry.h"
 

@@ -10,7 +10,6 @@
 #include "hosts/balancer/vip.h"
 #include "hosts/node/host_api.h"
 #include "hosts/node/host_store.h"
-#include "hosts/operations/kubernetes_upgrade.h"
 #include "hosts/operations/plan.h"
 #include "hosts/operations/upgrade.h"
 #include "hosts/settings/hazards.h"

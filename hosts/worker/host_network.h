@@ -29,4 +29,9 @@ base::Status remove_policy_rules(const HostFacts& host);
 // Whether this host's CoreDNS resolves the Service kubernetes.
 base::Status probe_dns(const ClusterProfile& cluster);
 
+// The ports that a LoadBalancer Service must not take from this host. Blocking; any thread.
+// The TCP and UDP ports on which programs listen at `address` or at all addresses, as for the
+// annotation api::kHostPorts.
+std::string listening_ports(const std::string& address);
+
 }  // namespace tools

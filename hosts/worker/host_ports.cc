@@ -1,5 +1,3 @@
-#include "hosts/worker/host_ports.h"
-
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
@@ -9,6 +7,7 @@
 #include <sstream>
 
 #include "api/ip.h"
+#include "hosts/worker/host_network.h"
 
 namespace tools {
 

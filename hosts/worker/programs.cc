@@ -8,7 +8,6 @@
 #include "api/codec/quote.h"
 #include "api/ip.h"
 #include "api/worker_names.h"
-#include "hosts/worker/registry_files.h"
 #include "hosts/worker/worker_config.h"
 
 namespace tools {

@@ -54,4 +54,11 @@ std::string ptp_config(const std::string& node_cidr, int mtu);
 // Replaces the table "coxswain" atomically.
 std::string nftables_rules(const ClusterProfile& cluster);
 
+// What containerd needs for the cluster's Registries. Pure.
+
+// By their paths below a directory of containerd's registry.config_path.
+std::map<std::string, std::string> registry_files(const Registries& registries);
+// TOML tables for the end of containerd's configuration. `plugin` is the one that pulls images.
+std::string registry_credentials(const Registries& registries, const std::string& plugin);
+
 }  // namespace tools

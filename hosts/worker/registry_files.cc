@@ -1,10 +1,9 @@
-#include "hosts/worker/registry_files.h"
-
 #include <fmt/format.h>
 
 #include <set>
 
 #include "api/codec/quote.h"
+#include "hosts/worker/programs.h"
 
 namespace tools {
 

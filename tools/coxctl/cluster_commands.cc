@@ -8,7 +8,6 @@
 #include <thread>
 
 #include "hosts/local/cluster.h"
-#include "hosts/local/local_webhooks.h"
 #include "hosts/local/owned.h"
 #include "hosts/local/temporary_cluster.h"
 #include "hosts/local/manifests.h"

@@ -2,6 +2,11 @@
 // The commands of local clusters and of the datastore; host_commands.h has those of hosts. Each
 // runs while the line is parsed, and leaves the process's exit code in exit_code(). Main thread.
 
+#include <string>
+#include <vector>
+
+#include "tools/describe.h"
+
 namespace CLI {
 class App;
 }
@@ -35,5 +40,19 @@ void add_admin_commands(CLI::App& app);
 // snapshot save, status, restore
 void add_snapshot_commands(CLI::App& app);
 void add_import_command(CLI::App& app);
+
+// coxctl's help, and its responses to a mistyped command line.
+
+// Groups the commands, and gives each its examples. Call it after the last one is added.
+void add_help(CLI::App& app);
+
+// Parses the command line, which runs the command. Returns 0, or kUsageError.
+int parse_with_help(CLI::App& app, int argc, char** argv);
+
+// The values that shell completion offers from the cluster itself: the names of members, and of the
+// runbook's pages. Blocking; main thread.
+// It only reads, and never prompts. It returns nothing for another flag or argument, or if the
+// cluster does not respond. Call it at most once, and instead of parsing the command line.
+std::vector<std::string> complete_from_cluster(const OpenValue& value);
 
 }  // namespace tools

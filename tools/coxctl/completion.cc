@@ -1,10 +1,9 @@
-#include "tools/coxctl/completion.h"
-
 #include <CLI/CLI.hpp>
 #include <cstdlib>
 
 #include "hosts/local/cluster.h"
 #include "hosts/node/host_store.h"
+#include "tools/coxctl/commands.h"
 #include "tools/coxctl/host_commands.h"
 #include "tools/coxctl/store_client.h"
 #include "tools/usage.h"

@@ -9,8 +9,6 @@
 #include "hosts/node/master_host.h"
 #include "hosts/node/systemd_unit.h"
 #include "base/version.h"
-#include "tools/coxctl/completion.h"
-#include "tools/coxctl/help.h"
 #include "tools/coxctl/host_commands.h"
 #include "tools/coxctl/output.h"
 #include "tools/describe.h"

@@ -4,7 +4,6 @@
 #include <boost/json.hpp>
 
 #include "base/file.h"
-#include "hosts/doctor/output.h"
 #include "hosts/local/cluster.h"
 #include "hosts/local/local_doctor.h"
 #include "hosts/worker/worker_host.h"

@@ -1,5 +1,3 @@
-#include "tools/coxctl/etcdctl_format.h"
-
 #include <fmt/format.h>
 #include <google/protobuf/message.h>
 
@@ -10,6 +8,7 @@
 #include "base/check.h"
 #include "hosts/system/aliases.h"
 #include "tools/coxctl/output.h"
+#include "tools/coxctl/responses.h"
 
 namespace tools {
 

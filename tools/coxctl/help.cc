@@ -1,5 +1,3 @@
-#include "tools/coxctl/help.h"
-
 #include <fmt/format.h>
 
 #include <CLI/CLI.hpp>

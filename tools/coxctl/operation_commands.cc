@@ -6,7 +6,6 @@
 #include "hosts/engine/host_change.h"
 #include "hosts/node/host_record.h"
 #include "hosts/objects/addons.h"
-#include "hosts/operations/kubernetes_upgrade.h"
 #include "hosts/operations/restore_in_place.h"
 #include "hosts/operations/revocation.h"
 #include "hosts/operations/rollout.h"

@@ -3,7 +3,6 @@
 #include <fmt/format.h>
 
 #include "api/codec/yaml.h"
-#include "tools/coxctl/etcdctl_format.h"
 #include "tools/coxctl/store_client.h"
 #include "tools/coxctl/stored_value.h"
 

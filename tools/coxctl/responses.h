@@ -31,4 +31,12 @@ std::string kv_text(const mvccpb::KeyValue& kv);
 void print_kv_yaml(const mvccpb::KeyValue& kv, boost::json::object fields,
                    const std::string& event);
 
+// Responses of the etcd v3 API in the formats of etcdctl's --write-out. Pure.
+
+// -w json: bytes are base64, and most fields are omitted at their zero value.
+boost::json::object etcdctl_json(const google::protobuf::Message& response);
+
+// -w fields: one line for each field. With `is_hex`, IDs are hexadecimal.
+std::string etcdctl_fields(const google::protobuf::Message& response, bool is_hex);
+
 }  // namespace tools

@@ -25,7 +25,6 @@
 #include "kvstore/remote_client.h"
 #include "net/https_proxy.h"
 #include "net/tls_session.h"
-#include "tools/coxswain/balancer_support.h"
 #include "tools/coxswain/role_listener.h"
 
 namespace tools {

@@ -8,6 +8,7 @@
 #include "client/client.h"
 #include "hosts/supervisor/role_channel.h"
 #include "kvstore/remote_client.h"
+#include "net/server.h"
 #include "tools/coxswain/config.h"
 #include "tools/coxswain/store_role.h"
 
@@ -43,5 +44,16 @@ class ApiRole {
     virtual bool is_draining() const = 0;
     virtual void stop() = 0;
 };
+
+// What an API server offers its load balancers: the PROXY protocol, and the list of backends.
+
+// Applies the --proxy-protocol flags to the API's listener. InvalidArgument names the flag.
+base::Status configure_proxy_protocol(const Config& config, net::ServerOptions* http);
+
+// Serves kBackendsPath (hosts/balancer/haproxy_sync.h), on the loop of `store`. The pointers
+// outlive the call.
+base::Awaitable<void> serve_backends(const Config* config, StoreRole* member,
+                                     kvstore::Client* store,
+                                     std::shared_ptr<net::Exchange> exchange);
 
 }  // namespace tools

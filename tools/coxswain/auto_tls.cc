@@ -1,5 +1,3 @@
-#include "tools/coxswain/auto_tls.h"
-
 #include <unistd.h>
 
 #include <filesystem>
@@ -9,6 +7,7 @@
 #include "hosts/system/own_address.h"
 #include "net/http.h"
 #include "net/pki.h"
+#include "tools/coxswain/config.h"
 
 namespace tools {
 

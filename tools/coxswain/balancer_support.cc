@@ -1,11 +1,10 @@
-#include "tools/coxswain/balancer_support.h"
-
 #include "api/ip.h"
 #include "base/clock.h"
 #include "hosts/balancer/backends.h"
 #include "hosts/balancer/haproxy_sync.h"
 #include "hosts/node/host_store.h"
 #include "kvstore/admin/known_peers.h"
+#include "tools/coxswain/api_role.h"
 
 namespace tools {
 namespace {

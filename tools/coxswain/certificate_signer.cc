@@ -1,11 +1,10 @@
-#include "tools/coxswain/certificate_signer.h"
-
 #include "base/conditions.h"
 #include "base/file.h"
 #include "hosts/keys/host_files.h"
 #include "hosts/keys/keyring.h"
 #include "net/pki.h"
 #include "hosts/keys/quorum_time.h"
+#include "tools/coxswain/control_role.h"
 
 namespace tools {
 

@@ -9,7 +9,6 @@
 #include "kvstore/remote_client.h"
 #include "tools/coxswain/control_role.h"
 #include "tools/coxswain/host_role.h"
-#include "tools/coxswain/metric_settings.h"
 
 namespace tools {
 namespace {

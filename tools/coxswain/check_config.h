@@ -5,6 +5,7 @@
 
 #include <string>
 
+#include "api/release.h"
 #include "base/result.h"
 
 namespace tools {
@@ -17,5 +18,12 @@ namespace tools {
 // A datastore that cannot be read causes only a warning, because a restart may be the remedy.
 // With `inspects`, it behaves as inspect_config() describes.
 base::Status check_server_config(const std::string& file, const std::string& data, bool inspects);
+
+// `coxswain __validate-objects`, for tools::validation_errors(). It is a process of its own,
+// because a process emulates only one release. Blocking; main thread.
+// Reads the built-in objects through the API server of the node in `host_directory`. Returns a line
+// for each error that `release` would report if the object were created. It skips Pods and Events,
+// which are never created again.
+base::Result<std::string> validate_objects(const std::string& host_directory, api::Release release);
 
 }  // namespace tools

@@ -8,7 +8,6 @@
 #include "hosts/system/own_address.h"
 #include "base/duration.h"
 #include "net/http.h"
-#include "tools/coxswain/auto_tls.h"
 #include "base/schedule.h"
 
 namespace tools {

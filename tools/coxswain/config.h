@@ -4,6 +4,7 @@
 #include <functional>
 #include <optional>
 
+#include "base/metric_filter.h"
 #include "hosts/keys/host_files.h"
 #include "hosts/settings/config_reader.h"
 #include "hosts/system/errors.h"
@@ -38,5 +39,20 @@ hosts::HostFiles host_files(const Config& config);
 using Times = std::function<std::optional<std::chrono::system_clock::time_point>(
     std::chrono::system_clock::time_point)>;
 base::Result<Times> snapshot_times(const StoreConfig& config);
+
+// What --disabled-metrics, --allow-metric-labels and its manifest mean.
+// It reads the manifest. InvalidArgument names the flag.
+base::Result<base::MetricFilter> metric_filter(const Config& config);
+
+// Certificates for a member alone that was given none (--auto-tls): an authority of its own and
+// what that signed, in `auto-tls` of the data directory. Made at the first start, and anew when
+// they end within a month; the authority stays.
+
+// Has the configuration name them, and lets clients in without a certificate, as etcd does.
+// InvalidArgument where there are other members, or other certificates.
+base::Status use_auto_tls(Config* config);
+// The same files for the peer port, for etcd's --peer-auto-tls. InvalidArgument with a flag that
+// would restrict the peers.
+base::Status use_peer_auto_tls(Config* config);
 
 }  // namespace tools

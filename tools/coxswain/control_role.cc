@@ -21,7 +21,6 @@
 #include "net/pki.h"
 #include "scheduler/resource_metrics.h"
 #include "scheduler/scheduler.h"
-#include "tools/coxswain/certificate_signer.h"
 #include "tools/coxswain/role_listener.h"
 
 namespace tools {

@@ -4,6 +4,7 @@
 
 #include <memory>
 
+#include "controllers/auth/certificates.h"
 #include "tools/coxswain/api_role.h"
 #include "tools/coxswain/config.h"
 
@@ -31,5 +32,10 @@ class ControlRole {
     virtual ~ControlRole() = default;
     virtual void stop() = 0;
 };
+
+// Who signs certificates for the API's users, where a process has the authority's key.
+// The authority of --cluster-signing-cert-file, or that of this host's masters; null: there is
+// none.
+controllers::SignCertificate certificate_signer(const Config& config);
 
 }  // namespace tools

@@ -38,7 +38,6 @@
 #include "tools/coxswain/simulate_command.h"
 #include "tools/coxswain/store_role.h"
 #include "tools/coxswain/upstream_program.h"
-#include "tools/coxswain/validate_objects.h"
 #include "tools/describe.h"
 #include "tools/usage.h"
 #include "tools/coxswain/flags.h"

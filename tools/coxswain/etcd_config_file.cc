@@ -1,5 +1,3 @@
-#include "tools/coxswain/etcd_config_file.h"
-
 #include <fmt/format.h>
 
 #include <boost/json/serialize.hpp>
@@ -12,6 +10,7 @@
 #include "base/file.h"
 #include "hosts/system/aliases.h"
 #include "hosts/upstream_flags/table.h"
+#include "tools/coxswain/etcd_program.h"
 
 namespace tools {
 namespace {

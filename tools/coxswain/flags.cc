@@ -8,7 +8,7 @@
 #include "base/log.h"
 #include "base/log_format.h"
 #include "client/diagnostics/pages.h"
-#include "tools/coxswain/metric_settings.h"
+#include "tools/coxswain/config.h"
 
 namespace tools {
 

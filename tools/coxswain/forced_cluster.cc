@@ -1,5 +1,3 @@
-#include "tools/coxswain/forced_cluster.h"
-
 #include <fmt/format.h>
 #include <unistd.h>
 
@@ -12,6 +10,7 @@
 #include "hosts/system/errors.h"
 #include "kvstore/admin/data_directory.h"
 #include "kvstore/backup/salvage.h"
+#include "tools/coxswain/store_role.h"
 
 namespace tools {
 namespace {

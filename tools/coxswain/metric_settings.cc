@@ -1,10 +1,9 @@
-#include "tools/coxswain/metric_settings.h"
-
 #include <algorithm>
 
 #include "api/codec/yaml.h"
 #include "base/file.h"
 #include "hosts/upstream_flags/table.h"
+#include "tools/coxswain/config.h"
 
 namespace tools {
 

@@ -34,7 +34,6 @@
 #include "net/tls_session.h"
 #include "net/client.h"
 #include "hosts/node/lineage.h"
-#include "tools/coxswain/forced_cluster.h"
 
 namespace tools {
 

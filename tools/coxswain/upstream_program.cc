@@ -18,7 +18,6 @@
 #include "kvstore/node.h"
 #include "net/pki.h"
 #include "scheduler/configuration.h"
-#include "tools/coxswain/etcd_config_file.h"
 #include "tools/coxswain/etcd_program.h"
 
 namespace tools {

@@ -1,5 +1,3 @@
-#include "tools/coxswain/validate_objects.h"
-
 #include <fmt/format.h>
 
 #include "api/proto/apps_v1.pb.h"
@@ -12,6 +10,7 @@
 #include "kinds/kind.h"
 #include "schema/conversion/conversion.h"
 #include "schema/custom_resource.h"
+#include "tools/coxswain/check_config.h"
 
 namespace tools {
 namespace {
