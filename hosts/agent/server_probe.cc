@@ -8,7 +8,6 @@
 #include "hosts/system/http_call.h"
 #include "hosts/worker/pod_tunnel.h"
 #include "net/call_failure.h"
-#include "net/https_proxy.h"
 
 namespace tools {
 

@@ -3,7 +3,6 @@
 #include <fmt/chrono.h>
 
 #include <boost/json.hpp>
-#include <sstream>
 
 #include "api/worker_names.h"
 #include "base/bytes.h"

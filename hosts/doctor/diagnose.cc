@@ -4,7 +4,6 @@
 #include <set>
 
 #include "hosts/doctor/checks.h"
-#include "hosts/node/lineage.h"
 #include "hosts/node/member_warning.h"
 #include "hosts/system/network_probes.h"
 

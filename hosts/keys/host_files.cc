@@ -10,7 +10,6 @@
 #include "hosts/keys/key_handover.h"
 #include "hosts/keys/kubeconfig.h"
 #include "hosts/keys/stored_keyring.h"
-#include "net/http.h"
 #include "hosts/keys/quorum_time.h"
 #include "kvstore/admin/known_peers.h"
 

@@ -29,7 +29,6 @@
 #include "hosts/settings/settings.h"
 #include "hosts/system/remove_tree.h"
 #include "kvstore/admin/member_id.h"
-#include "net/pki.h"
 #include "net/tls_files.h"
 
 namespace tools {

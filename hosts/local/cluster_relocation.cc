@@ -6,7 +6,6 @@
 
 #include <boost/algorithm/string/replace.hpp>
 #include <filesystem>
-#include <sstream>
 
 #include "api/codec/quote.h"
 #include "base/file.h"

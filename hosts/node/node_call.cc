@@ -3,7 +3,6 @@
 #include <fmt/format.h>
 
 #include <boost/json.hpp>
-#include <sstream>
 
 #include "base/seal.h"
 #include "base/sha256.h"

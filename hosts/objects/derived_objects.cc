@@ -9,7 +9,6 @@
 #include "api/codec/yaml.h"
 #include "base/log.h"
 #include "hosts/keys/api_names.h"
-#include "hosts/node/host_api.h"
 #include "hosts/node/node_call.h"
 #include "hosts/objects/cluster_profile.h"
 

@@ -4,7 +4,6 @@
 
 #include <boost/json.hpp>
 
-#include "api/address_range.h"
 #include "api/bootstrap_token.h"
 #include "api/codec/yaml.h"
 #include "api/proto/networking_v1.pb.h"

@@ -6,7 +6,6 @@
 #include <algorithm>
 
 #include "api/codec/yaml.h"
-#include "base/file.h"
 #include "hosts/node/host_api.h"
 #include "hosts/objects/spec_manifests.h"
 #include "net/https_proxy.h"

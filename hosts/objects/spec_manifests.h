@@ -2,8 +2,6 @@
 // The objects in the files of the setting `manifests`, which the control plane keeps applied.
 // Blocking; any thread.
 
-#include <optional>
-
 #include "hosts/node/host_api.h"
 
 namespace tools {

@@ -1,7 +1,6 @@
 #include "hosts/operations/join_host.h"
 
 #include <fmt/format.h>
-#include <unistd.h>
 
 #include <thread>
 

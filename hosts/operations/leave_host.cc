@@ -8,7 +8,6 @@
 #include "hosts/doctor/doctor.h"
 #include "hosts/engine/host_change.h"
 #include "hosts/engine/joint_change.h"
-#include "hosts/node/host_store.h"
 #include "hosts/node/lineage.h"
 #include "hosts/node/live_cluster.h"
 #include "hosts/operations/recovery.h"

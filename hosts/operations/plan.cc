@@ -5,7 +5,6 @@
 #include <algorithm>
 #include <boost/json.hpp>
 #include <set>
-#include <sstream>
 
 #include "hosts/settings/config_reader.h"
 #include "hosts/settings/hazards.h"

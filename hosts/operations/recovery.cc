@@ -24,7 +24,6 @@
 #include "kvstore/admin/identity.h"
 #include "kvstore/admin/member_id.h"
 #include "kvstore/admin/snapshots.h"
-#include "kvstore/backup/salvage.h"
 #include "kvstore/backup/snapshot_file.h"
 #include "kvstore/backup/snapshot_origin.h"
 #include "kvstore/proto/rpc.pb.h"

@@ -4,7 +4,6 @@
 
 #include <cctype>
 #include <set>
-#include <sstream>
 
 #include "base/file.h"
 #include "hosts/system/text.h"

@@ -3,7 +3,6 @@
 // that check() reads files.
 
 #include <cstdint>
-#include <optional>
 #include <string>
 #include <vector>
 

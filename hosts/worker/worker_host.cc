@@ -5,8 +5,6 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include <sstream>
-
 #include "api/bootstrap_token.h"
 #include "api/codec/yaml.h"
 #include "api/names.h"

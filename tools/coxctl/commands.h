@@ -7,10 +7,6 @@
 
 #include "tools/describe.h"
 
-namespace CLI {
-class App;
-}
-
 namespace tools {
 
 // `coxctl cluster …`: a cluster of this machine's processes.

@@ -13,7 +13,6 @@
 #include "base/blocking.h"
 #include "hosts/local/owned.h"
 #include "hosts/system/progress.h"
-#include "kvstore/mvcc/schema.h"
 #include "tools/coxctl/commands.h"
 #include "tools/coxctl/responses.h"
 #include "tools/coxctl/store_client.h"

@@ -22,7 +22,6 @@
 #include "hosts/worker/pod_tunnel.h"
 #include "kvstore/history_compactor.h"
 #include "kvstore/prefixed_client.h"
-#include "kvstore/remote_client.h"
 #include "net/https_proxy.h"
 #include "net/tls_session.h"
 #include "tools/coxswain/role_listener.h"

@@ -7,7 +7,6 @@
 #include "base/log.h"
 #include "hosts/system/own_address.h"
 #include "base/duration.h"
-#include "net/http.h"
 #include "base/schedule.h"
 
 namespace tools {

@@ -1,7 +1,5 @@
 #include "tools/coxswain/flags.h"
 
-#include <fmt/format.h>
-
 #include <CLI/CLI.hpp>
 #include <algorithm>
 
