@@ -5,6 +5,7 @@
 #include "base/conditions.h"
 #include "base/log.h"
 #include "client/batch.h"
+#include "hosts/coordination/requests.h"
 #include "hosts/keys/join.h"
 #include "hosts/node/live_cluster.h"
 #include "net/call_failure.h"

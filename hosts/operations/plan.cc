@@ -9,6 +9,7 @@
 #include "hosts/settings/config_reader.h"
 #include "hosts/settings/hazards.h"
 #include "hosts/system/aliases.h"
+#include "hosts/system/text.h"
 
 namespace tools {
 

@@ -7,6 +7,7 @@
 #include <string>
 #include <vector>
 
+#include "hosts/coordination/requests.h"
 #include "hosts/system/aliases.h"
 #include "hosts/system/errors.h"
 #include "kvstore/admin/store_call.h"

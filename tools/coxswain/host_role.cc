@@ -7,6 +7,7 @@
 #include "base/file.h"
 #include "base/log.h"
 #include "hosts/coordination/fence.h"
+#include "hosts/coordination/requests.h"
 #include "hosts/keys/join.h"
 #include "hosts/keys/keeper.h"
 #include "hosts/system/own_address.h"

@@ -8,10 +8,10 @@
 #include "api/codec/wire.h"
 #include "base/blocking.h"
 #include "base/random.h"
+#include "hosts/coordination/requests.h"
 #include "hosts/system/aliases.h"
 #include "kvstore/errors.h"
 #include "kvstore/mvcc/schema.h"
-#include "kvstore/proto/rpc.pb.h"
 
 namespace tools::bench {
 namespace {
