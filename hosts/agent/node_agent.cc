@@ -22,8 +22,6 @@
 
 namespace tools {
 
-namespace json = boost::json;
-
 namespace {
 
 constexpr std::size_t kMaxRequestBytes = std::size_t{4} << 20;
@@ -160,10 +158,8 @@ class Agent final : public NodeAgent {
 
     base::Awaitable<void> follow() {
         kvstore::Client* store = node_.options.store.get();
-        etcdserverpb::RangeRequest keyring, with_lock;
-        keyring.set_key(std::string(hosts::kKeyringKey));
-        with_lock.set_key(keyring.key());
-        with_lock.set_range_end(std::string(kLockKey) + '\0');
+        const auto keyring = hosts::range_of(hosts::kKeyringKey);
+        const auto with_lock = hosts::range_of(hosts::kKeyringKey, std::string(kLockKey) + '\0');
         // Doubles while there is more to do, so that a start is fast and a long wait is cheap.
         for (base::Retry poll({.first = base::Millis(10)}); !tasks_.stopping();) {
             const base::Millis pause =
@@ -242,12 +238,11 @@ base::Result<std::unique_ptr<NodeAgent>> NodeAgent::start(base::Loop& loop, Opti
     TRY(Spec settings, host.settings());
     TRY(Config values, host.config());
     TRY(Spec overrides, read_overrides(options.directory));
-    TRY(auto follower, SpecFollower::open(host, config));
+    TRY(auto follower, SpecFollower::open(host, std::move(config)));
     return std::make_unique<Agent>(
-        loop,
-        RunningNode{std::move(host), std::move(config), std::move(settings), std::move(values),
-                    std::move(overrides), base::hex_encode(base::random_bytes(8)),
-                    std::move(options), std::move(follower)});
+        loop, RunningNode{std::move(host), std::move(settings), std::move(values),
+                          std::move(overrides), base::hex_encode(base::random_bytes(8)),
+                          std::move(options), std::move(follower)});
 }
 
 }  // namespace tools

@@ -24,11 +24,7 @@
 
 namespace tools {
 
-namespace fs = std::filesystem;
-
 namespace {
-
-volatile std::sig_atomic_t g_vip_stops = 0;
 
 // HAProxy's health endpoint returns the digest of the configuration that it runs.
 constexpr const char* kDigestUrl = "http://127.0.0.1:6444/digest";
@@ -261,8 +257,7 @@ class VipService {
 base::Status check_vip(const Config& config, const std::string& scratch) {
     const std::string& vip = config.store.vip;
     if (vip.empty() || !config.serves_api()) return {};
-    const base::Status usable = check_vip_programs(config, scratch);
-    return usable ? usable : usable.error().with_context("--vip " + vip);
+    return in_context(check_vip_programs(config, scratch), "--vip " + vip);
 }
 
 bool is_on_link(const std::string& vip) {
@@ -272,9 +267,8 @@ bool is_on_link(const std::string& vip) {
 base::Status check_vip_is_free(const std::string& vip) {
     TRY(const std::string bytes, vip_bytes(vip));
     TRY(const std::string interface, interface_for(bytes));
-    const auto is_claimed = is_claimed_on_link(interface, bytes);
-    if (!is_claimed) return is_claimed.error().with_context("--vip " + vip);
-    if (!*is_claimed) return {};
+    TRY(const auto is_claimed, in_context(is_claimed_on_link(interface, bytes), "--vip " + vip));
+    if (!is_claimed) return {};
     return base::invalid_argument("--vip " + vip + ": another host already uses it");
 }
 
@@ -285,11 +279,10 @@ base::Status serve_vip(const std::string& directory, std::string files) {
     const std::string status = files + "/status";
     TRY_VOID(base::make_directories(files, 0700));
     TRY(const auto only_one, base::PlaceInUse::claim(files));
-    for (const int signal : {SIGTERM, SIGINT})
-        (void)std::signal(signal, [](int) { g_vip_stops = 1; });
+    note_interruptions({SIGTERM, SIGINT});
     VipService service(files);
     std::error_code ignored;
-    while (g_vip_stops == 0) {
+    while (g_is_interrupted == 0) {
         while (::waitpid(-1, nullptr, WNOHANG) > 0) {
         }
         execute_upgraded_program(directory, files);

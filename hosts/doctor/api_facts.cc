@@ -3,7 +3,6 @@
 #include <fmt/chrono.h>
 
 #include <boost/json.hpp>
-#include <sstream>
 
 #include "api/worker_names.h"
 #include "base/bytes.h"
@@ -15,8 +14,6 @@
 #include "hosts/system/retry.h"
 
 namespace tools {
-
-namespace json = boost::json;
 
 namespace {
 
@@ -169,9 +166,8 @@ base::Result<Kubelets> ApiProber::kubelets() const {
             if (out.ready.empty() || out.ready.back() != name) continue;
             out.cordoned += int(value_at(node, "/spec/unschedulable") == true);
             out.own += object_at(node, "/metadata/labels").count(api::kWorkerLabel);
-            std::istringstream lines(
-                string_at(node, std::string("/metadata/annotations/") + api::kWorkerProblems));
-            for (std::string line; std::getline(lines, line);) {
+            const auto problems = std::string("/metadata/annotations/") + api::kWorkerProblems;
+            for (std::string& line : lines_of(string_at(node, problems))) {
                 std::erase_if(line, [](unsigned char c) { return c < ' '; });
                 out.problems[line].push_back(name);
             }

@@ -27,8 +27,8 @@
 #include "hosts/local/port_reservation.h"
 #include "hosts/settings/role_serving.h"
 #include "hosts/settings/settings.h"
+#include "hosts/system/remove_tree.h"
 #include "kvstore/admin/member_id.h"
-#include "net/pki.h"
 #include "net/tls_files.h"
 
 namespace tools {
@@ -60,12 +60,6 @@ bool creates_service_accounts(const std::string& file) {
         return words.contains(name) || words.contains(name + "-controller");
     };
     return has("serviceaccount") || (has("*") && !has("-serviceaccount"));
-}
-
-// The same with and without a slash at the end: the members' ids are made of it.
-std::string full_path(const std::string& directory) {
-    const auto path = std::filesystem::absolute(directory).lexically_normal();
-    return path.has_filename() ? path : path.parent_path();
 }
 
 // Earlier releases did not record a cluster's directory, but its first member's settings name it.
@@ -148,15 +142,14 @@ base::Result<Cluster> Cluster::create(const ClusterOptions& options) {
         return base::invalid_argument("--cluster " + options.directory +
                                       " is not empty and does not contain a cluster");
     for (const std::string& name : options.api_names)
-        if (const auto valid = hosts::check_host(name); !valid)
-            return valid.error().with_context("--tls-san");
+        TRY_VOID(in_context(hosts::check_host(name), "--tls-san"));
     Cluster cluster(options);
     cluster.plain_nodes_ = options.hollow_nodes;
     cluster.options_.hollow_nodes = static_cast<int>(options.shaped_nodes.size());
     for (int i = 0; i < options.hollow_nodes; ++i)
         if (!options.shaped_nodes.contains(fmt::format("hollow-node-{}", i)))
             ++cluster.options_.hollow_nodes;
-    cluster.options_.directory = full_path(options.directory);
+    cluster.options_.directory = normal_directory(options.directory);  // the IDs are made of it
     TRY_VOID(check_storable_path("--cluster", cluster.options_.directory));
     TRY_VOID(base::make_directories(cluster.options_.directory, 0700));
     cluster.origin_ = cluster.options_.directory;
@@ -203,32 +196,25 @@ std::vector<std::string> Cluster::initial_cluster() const {
     return out;
 }
 
+base::Status Cluster::issue(const net::KeyPair& ca, const net::CertificateSpec& spec,
+                            const std::string& name) const {
+    TRY(const net::KeyPair pair, net::issue_certificate(ca, spec));
+    return net::write_key_pair(pair, pki(name));
+}
+
 base::Status Cluster::make_certificates() const {
     TRY(const net::KeyPair ca, net::make_ca("coxswain-ca"));
     TRY_VOID(net::write_key_pair(ca, pki("ca")));
-    net::CertificateSpec admin;
-    admin.common_name = "kubernetes-admin";
-    admin.organizations = {"system:masters"};
-    admin.client = true;
-    admin.validity = std::chrono::hours(24 * 365 * 10);
-    TRY(const net::KeyPair admin_pair, net::issue_certificate(ca, admin));
-    TRY_VOID(net::write_key_pair(admin_pair, pki("admin")));
+    const hosts::Lifetimes lifetimes{.certificate = std::chrono::hours(24 * 365 * 10)};
+    const auto admin =
+        hosts::client_spec(hosts::kAdminUser, lifetimes.certificate, {"system:masters"});
+    TRY_VOID(issue(ca, admin, "admin"));
     // The store trusts nobody whom the API's users' authority signed.
     TRY(const net::KeyPair users_ca, net::make_ca("coxswain-users-ca"));
     TRY_VOID(net::write_key_pair(users_ca, pki("users-ca")));
-    TRY(const net::KeyPair user_pair, net::issue_certificate(users_ca, admin));
-    TRY_VOID(net::write_key_pair(user_pair, pki("kubernetes-admin")));
+    TRY_VOID(issue(users_ca, admin, "kubernetes-admin"));
     for (const auto& m : members_) {
-        net::CertificateSpec spec = admin;
-        spec.common_name = "system:coxswain:" + m.name;
-        spec.server = true;
-        spec.dns_names = {"localhost",
-                          "kubernetes",
-                          "kubernetes.default",
-                          "kubernetes.default.svc",
-                          "kubernetes.default.svc.cluster.local",
-                          m.name};
-        spec.ip_addresses = {kHost, "::1", "10.96.0.1"};
+        net::CertificateSpec spec = hosts::master_spec({}, {m.name}, lifetimes);
         if (&m != members_.data())
             spec.ip_addresses.push_back(component_address(std::size_t(&m - members_.data())));
         // For the standbys, if there is no second member.
@@ -236,8 +222,7 @@ base::Status Cluster::make_certificates() const {
             spec.ip_addresses.push_back(component_address(1));
         for (const std::string& name : options_.api_names)
             (hosts::canonical_ip(name).empty() ? spec.dns_names : spec.ip_addresses).push_back(name);
-        TRY(const net::KeyPair pair, net::issue_certificate(ca, spec));
-        TRY_VOID(net::write_key_pair(pair, pki(m.name)));
+        TRY_VOID(issue(ca, spec, m.name));
     }
     return make_process_certificates();
 }
@@ -245,9 +230,8 @@ base::Status Cluster::make_certificates() const {
 base::Status Cluster::make_kubelet_client() const {
     if (net::read_key_pair(pki("kubelet-client"))) return {};
     TRY(const net::KeyPair ca, net::read_key_pair(pki("ca")));
-    TRY(const net::KeyPair pair,
-        net::issue_certificate(ca, hosts::kubelet_client_spec(hosts::Lifetimes().authority)));
-    return net::write_key_pair(pair, pki("kubelet-client"));
+    const auto spec = hosts::client_spec(hosts::kKubeletClientUser, hosts::Lifetimes().authority);
+    return issue(ca, spec, "kubelet-client");
 }
 
 std::string Cluster::token() const {
@@ -352,20 +336,18 @@ base::Status Cluster::save() const {
 base::Result<Cluster> Cluster::open(const std::string& directory) {
     TRY(Cluster cluster, open_even_if_moved(directory));
     if (!cluster.has_moved()) return cluster;
-    return base::Error(base::Code::kFailedPrecondition,
-                       fmt::format("{} was moved or copied from {}; run coxctl cluster up on it",
-                                   directory, cluster.origin_));
+    return failed_precondition(fmt::format(
+        "{} was moved or copied from {}; run coxctl cluster up on it", directory, cluster.origin_));
 }
 
 base::Result<Cluster> Cluster::open_even_if_moved(const std::string& directory) {
     ClusterOptions options;
-    options.directory = full_path(directory);
+    options.directory = normal_directory(directory);
     auto text = base::read_file(options.directory + "/cluster.yaml");
     if (!text)
         return base::not_found("--cluster " + directory +
                                " does not contain a cluster (no cluster.yaml)");
-    const auto root = api::parse_yaml(*text);
-    if (!root) return root.error().with_context(directory + "/cluster.yaml");
+    TRY(const auto root, in_context(api::parse_yaml(*text), directory + "/cluster.yaml"));
     const char* last_key = "";
     const auto field = [&](const boost::json::value& object,
                            const char* key) -> const boost::json::value& {
@@ -373,14 +355,14 @@ base::Result<Cluster> Cluster::open_even_if_moved(const std::string& directory) 
         return object.at(key);
     };
     try {
-        options.insecure = boost::json::value_to<bool>(field(*root, "insecure"));
-        options.haproxy = boost::json::value_to<bool>(field(*root, "haproxy"));
-        options.hollow_nodes = boost::json::value_to<int>(field(*root, "hollow-nodes"));
-        options.separate = root->as_object().contains("separate") &&
-                           boost::json::value_to<bool>(field(*root, "separate"));
+        options.insecure = boost::json::value_to<bool>(field(root, "insecure"));
+        options.haproxy = boost::json::value_to<bool>(field(root, "haproxy"));
+        options.hollow_nodes = boost::json::value_to<int>(field(root, "hollow-nodes"));
+        options.separate = root.as_object().contains("separate") &&
+                           boost::json::value_to<bool>(field(root, "separate"));
         Cluster cluster(options);
-        cluster.haproxy_port_ = boost::json::value_to<std::uint16_t>(field(*root, "haproxy-port"));
-        for (const auto& m : field(*root, "members").as_array())
+        cluster.haproxy_port_ = boost::json::value_to<std::uint16_t>(field(root, "haproxy-port"));
+        for (const auto& m : field(root, "members").as_array())
             cluster.members_.push_back({boost::json::value_to<std::string>(field(m, "name")),
                                         boost::json::value_to<std::uint16_t>(field(m, "client")),
                                         boost::json::value_to<std::uint16_t>(field(m, "peer")),
@@ -388,8 +370,8 @@ base::Result<Cluster> Cluster::open_even_if_moved(const std::string& directory) 
         cluster.options_.members = static_cast<int>(cluster.members_.size());
         if (cluster.members_.empty())
             return base::data_loss(directory + "/cluster.yaml lists no members");
-        cluster.origin_ = root->as_object().contains("directory")
-                              ? boost::json::value_to<std::string>(field(*root, "directory"))
+        cluster.origin_ = root.as_object().contains("directory")
+                              ? boost::json::value_to<std::string>(field(root, "directory"))
                               : origin_by_config(options.directory);
         return cluster;
     } catch (const std::exception&) {

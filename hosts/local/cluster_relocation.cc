@@ -6,7 +6,6 @@
 
 #include <boost/algorithm/string/replace.hpp>
 #include <filesystem>
-#include <sstream>
 
 #include "api/codec/quote.h"
 #include "base/file.h"
@@ -19,8 +18,6 @@
 #include "kvstore/backup/salvage.h"
 
 namespace tools {
-
-namespace fs = std::filesystem;
 
 namespace {
 
@@ -47,8 +44,7 @@ base::Status Cluster::write_config(const std::string& what, const std::string& p
     const std::string file = path(what, "config.yaml");
     if (!has_moved()) return base::write_file_atomic(file, placement + rest);
     TRY(std::string kept, base::read_file(file));
-    std::istringstream lines(placement);
-    for (std::string line; std::getline(lines, line);)
+    for (const std::string& line : lines_of(placement))
         kept = without_key(kept, line.substr(0, line.find(':')));
     boost::replace_all(kept, quoted_prefix(origin_), quoted_prefix(options_.directory));
     boost::replace_all(kept, " " + origin_ + "/", " " + options_.directory + "/");
@@ -118,9 +114,8 @@ base::Status Cluster::copy_to(const std::string& directory) const {
     const ClusterMember* leader = nullptr;
     if (is_running()) {
         TRY_VOID(open(options_.directory));
-        const auto found = find("leader");
-        if (!found) return found.error().with_context("start all members, or stop them all");
-        leader = *found;
+        TRY(const auto found, in_context(find("leader"), "start all members, or stop them all"));
+        leader = found;
     }
     TRY_VOID(base::make_directories(directory, 0700));
     TRY(const auto lock, base::PlaceInUse::claim(directory));

@@ -9,7 +9,6 @@
 #include "client/kubeconfig.h"
 #include "hosts/doctor/api_facts.h"
 #include "hosts/doctor/checks.h"
-#include "hosts/doctor/output.h"
 #include "hosts/local/cluster.h"
 #include "hosts/node/member_warning.h"
 #include "hosts/supervisor/quarantine.h"
@@ -17,8 +16,6 @@
 #include "kvstore/admin/key_calls.h"
 
 namespace tools {
-
-namespace pb = etcdserverpb;
 
 namespace {
 

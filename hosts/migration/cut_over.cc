@@ -19,8 +19,6 @@
 
 namespace tools {
 
-namespace fs = std::filesystem;
-
 namespace {
 
 constexpr base::Millis kRetryTime{30'000};
@@ -99,7 +97,7 @@ class CutOver {
 
   private:
     base::Result<Rendezvous::Places> gather(const Rendezvous& rendezvous) const {
-        TRY(auto places, rendezvous.gather(own_));
+        TRY(auto places, rendezvous.wait(own_, Rendezvous::Stage::kPresent));
         TRY(const auto decided, rendezvous.decision());
         if (!decided.empty()) return decided;
         for (const auto& [id, place] : places) {
@@ -142,8 +140,9 @@ class CutOver {
                                                const Rendezvous::Places& places,
                                                const kvstore::SnapshotSummary& snapshot) {
         say("copied {} keys", snapshot.keys);
-        TRY(const auto decided,
-            rendezvous.decide(own_, [&] { return check_not_compacted(*node_.session, snapshot); }));
+        TRY(const auto decided, rendezvous.wait(own_, Rendezvous::Stage::kReady, [&] {
+            return check_not_compacted(*node_.session, snapshot);
+        }));
         if (decided != places) return base::Error(base::Code::kOutOfRange, "the members changed");
         if (!fenced_at_) fenced_at_ = std::chrono::steady_clock::now();
         TRY_VOID(rendezvous.fence());
@@ -184,8 +183,8 @@ base::Status migrate(const MigrateOptions& options) {
     if (node.step < MigrationStep::kOnEtcd) TRY_VOID(replace_stateless_pods(&node));
     TRY(const MasterHost host, MasterHost::open(options.host.directory));
     if (host.is_standby())
-        return base::Error(base::Code::kFailedPrecondition,
-                           "a rollback has begun; complete it with coxctl migrate rollback");
+        return failed_precondition(
+            "a rollback has begun; complete it with coxctl migrate rollback");
     if (node.step == MigrationStep::kOnEtcd)
         if (auto moved = move_data(&node, host); !moved)
             return base::Error(moved.error().code,

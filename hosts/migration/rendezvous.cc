@@ -10,8 +10,6 @@
 
 namespace tools {
 
-namespace pb = etcdserverpb;
-
 namespace {
 
 constexpr base::Millis kStorePatience{60'000};
@@ -63,15 +61,10 @@ base::Result<Rendezvous::Places> Rendezvous::decision() const {
 }
 
 base::Status Rendezvous::announce(const Place& own, bool is_ready) const {
-    pb::LeaseGrantRequest grant;
-    grant.set_ttl(kAnnouncementSeconds);
-    TRY(const auto lease, member_.call(grant));
-    pb::PutRequest put;
-    put.set_key(prefix_ + id_ + "/");
-    put.set_value(fmt::format("{} {} {} {} {}\n", is_ready ? "ready" : "present", id_, own.name,
-                              own.peer_url, own.client_url));
-    put.set_lease(lease.id());
-    TRY_VOID(member_.call(put));
+    TRY(const auto lease, member_.call(hosts::lease_of(kAnnouncementSeconds)));
+    const std::string line = fmt::format("{} {} {} {} {}\n", is_ready ? "ready" : "present", id_,
+                                         own.name, own.peer_url, own.client_url);
+    TRY_VOID(member_.call(hosts::put_of(prefix_ + id_ + "/", line, lease.id())));
     return {};
 }
 
@@ -99,7 +92,8 @@ base::Result<Rendezvous::Places> Rendezvous::poll(bool is_ready, std::string* mi
 }
 
 base::Result<Rendezvous::Places> Rendezvous::wait(
-    const Place& own, bool is_ready, const std::function<base::Status()>& check) const {
+    const Place& own, Stage stage, const std::function<base::Status()>& check) const {
+    const bool is_ready = stage == Stage::kReady;
     std::string missing, reported;
     base::SteadyTime announced;
     const auto step = [&]() -> base::Result<Places> {
@@ -119,15 +113,6 @@ base::Result<Rendezvous::Places> Rendezvous::wait(
             return base::invalid_argument("the other nodes expect another name or address here");
         report_missing(command_, missing, &reported);
     }
-}
-
-base::Result<Rendezvous::Places> Rendezvous::gather(const Place& own) const {
-    return wait(own, false, nullptr);
-}
-
-base::Result<Rendezvous::Places> Rendezvous::decide(
-    const Place& own, const std::function<base::Status()>& check) const {
-    return wait(own, true, check);
 }
 
 base::Result<std::int64_t> Rendezvous::fence() const {

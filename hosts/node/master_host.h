@@ -10,8 +10,11 @@
 
 #include "base/loop.h"
 #include "hosts/keys/host_files.h"
+#include "hosts/system/aliases.h"
 #include "hosts/system/daemon.h"
 #include "hosts/settings/config_reader.h"
+#include "hosts/system/errors.h"
+#include "hosts/system/text.h"
 #include "net/tls_files.h"
 
 namespace tools {

@@ -9,13 +9,10 @@
 #include "api/codec/yaml.h"
 #include "base/log.h"
 #include "hosts/keys/api_names.h"
-#include "hosts/node/host_api.h"
 #include "hosts/node/node_call.h"
 #include "hosts/objects/cluster_profile.h"
 
 namespace tools {
-
-namespace json = boost::json;
 
 namespace {
 
@@ -159,8 +156,7 @@ base::Status reconcile_derived_objects(const MasterHost& host) {
                        ::fnmatch(name.c_str(), old->host.c_str(), FNM_CASEFOLD) == 0;
             };
             if (!old || std::ranges::any_of(valid, matches)) return text;
-            if (const auto ready = http_get(url + "/readyz", api.tls, api.timeout); !ready)
-                return ready.error().with_context(url);
+            TRY_VOID(in_context(http_get(url + "/readyz", api.tls, api.timeout), url));
             return line.scheme + endpoint.to_string();
         }));
     return {};

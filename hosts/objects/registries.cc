@@ -6,15 +6,12 @@
 #include <algorithm>
 
 #include "api/codec/yaml.h"
-#include "base/file.h"
 #include "hosts/node/host_api.h"
 #include "hosts/objects/spec_manifests.h"
 #include "net/https_proxy.h"
 #include "net/pki.h"
 
 namespace tools {
-
-namespace json = boost::json;
 
 namespace {
 
@@ -124,8 +121,7 @@ base::Result<Registries> read_registries(const Config& config) {
     Registries out{.proxy = config.workers.registry_proxy,
                    .no_proxy = config.workers.registry_no_proxy};
     if (!config.workers.registries.empty())
-        if (const auto done = read_registries_file(config, &out); !done)
-            return done.error().with_context("registries");
+        TRY_VOID(in_context(read_registries_file(config, &out), "registries"));
     TRY_VOID(out.check());
     return out;
 }

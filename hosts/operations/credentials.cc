@@ -19,8 +19,6 @@
 
 namespace tools {
 
-namespace json = boost::json;
-
 namespace {
 
 constexpr const char* kSystemSecrets = "/api/v1/namespaces/kube-system/secrets";
@@ -64,9 +62,7 @@ base::Status remove_token(const MasterHost& host, const TokenRow& token) {
                           fmt::format("{}/{}{}", kSystemSecrets, kBootstrapPrefix, token.id)));
     } else {
         TRY(const Target store, host_target(host));
-        etcdserverpb::DeleteRangeRequest request;
-        request.set_key(std::string(hosts::kTokenPrefix) + token.id);
-        TRY_VOID(store.call(request));
+        TRY_VOID(store.call(hosts::deletion_of(std::string(hosts::kTokenPrefix) + token.id)));
     }
     say("deleted the token {}", token.id);
     return {};
@@ -76,12 +72,8 @@ base::Result<net::CertificateSpec> user_certificate_spec(const KubeconfigRequest
     TRY_VOID(check_storable_path("--user", request.user));
     for (const auto& group : request.groups)
         TRY_VOID(check_storable_path("--group", group));
-    net::CertificateSpec spec;
-    spec.common_name = request.user;
-    spec.organizations = request.groups;
-    spec.client = true;
-    TRY(spec.validity, parse_ttl(request.ttl));
-    return spec;
+    TRY(const std::chrono::seconds ttl, parse_ttl(request.ttl));
+    return hosts::client_spec(request.user, ttl, request.groups);
 }
 
 base::Status print_user_kubeconfig(const std::string& server, std::string_view serving_ca,
@@ -144,9 +136,9 @@ base::Status print_kubeconfig(const MasterHost& host, const KubeconfigRequest& r
     TRY(const net::KeyPair pair, hosts::issue(keyring.users, spec));
     TRY(const auto info, net::parse_certificate(pair.certificate));
     if (keyring.revoked.contains(request.user, "", hosts::Clock::to_time_t(info.not_before)))
-        return base::Error(base::Code::kFailedPrecondition,
-                           "by this host's clock, a revocation of that user also covers a new "
-                           "certificate; coxctl revoke list shows until when");
+        return failed_precondition(
+            "by this host's clock, a revocation of that user also covers a new "
+            "certificate; coxctl revoke list shows until when");
     return print_user_kubeconfig(host.identity(keyring).api_url, hosts::believed(keyring.api_cas()),
                                  pair);
 }

@@ -1,7 +1,6 @@
 #include "hosts/operations/join_host.h"
 
 #include <fmt/format.h>
-#include <unistd.h>
 
 #include <thread>
 
@@ -21,8 +20,6 @@
 #include "hosts/node/host_record.h"
 
 namespace tools {
-
-namespace pb = etcdserverpb;
 
 namespace {
 
@@ -49,19 +46,12 @@ base::Result<net::CertificateRequest> own_request(const MasterHost& host) {
     return out;
 }
 
-base::Result<hosts::JoinAnswer> ask(const MasterHost& host, const std::string& api,
-                                    const std::string& token, const std::string& authority,
-                                    const net::CertificateRequest& own) {
-    hosts::JoinRequest request;
-    request.token = token;
-    request.name = host.name();
-    request.addresses = {host.address()};
-    request.request = own.request;
-    net::ClientTls tls;
-    tls.ca = net::PemSource::from_text(authority);
+base::Result<hosts::JoinAnswer> ask(const MasterHost& host, const ApiEndpoint& api,
+                                    const std::string& token, const net::CertificateRequest& own) {
+    const hosts::JoinRequest request{token, host.name(), {host.address()}, own.request};
     const auto send = [&] {
-        return http_call(api + std::string(hosts::kJoinPath), tls, kCallTimeout,
-                         hosts::encode(request));
+        return http_call(api.url + std::string(hosts::kJoinPath), api.tls, kCallTimeout,
+                         json_of(request));
     };
     // Just after a CA rotation, the listener presents its previous certificate until it reloads.
     TRY(const net::Response answer,
@@ -130,8 +120,7 @@ base::Status add_member(const MasterHost& host, const JoinOptions& options, cons
             return base::invalid_argument("--replace " + options.replaces +
                                           ": the cluster has no such member");
         if (!options.force && is_running(host, *old))
-            return base::Error(
-                base::Code::kFailedPrecondition,
+            return failed_precondition(
                 fmt::format("--replace {0}: that member is running. Run coxctl leave on {0} and "
                             "join without --replace, or add --force",
                             options.replaces));
@@ -139,10 +128,10 @@ base::Status add_member(const MasterHost& host, const JoinOptions& options, cons
         say("removed {} from the cluster", options.replaces);
     } else if (const auto* other = list.find(&ClusterNode::name, host.name())) {
         if (other->peer_url == host.peer_url()) return {};
-        return base::Error(base::Code::kFailedPrecondition,
-                           fmt::format("the cluster already has a member named {0}; choose another "
-                                       "--name, or replace that member with --replace {0}",
-                                       host.name()));
+        return failed_precondition(
+            fmt::format("the cluster already has a member named {0}; choose another "
+                        "--name, or replace that member with --replace {0}",
+                        host.name()));
     }
     pb::MemberAddRequest request;
     request.add_peerurls(host.peer_url());
@@ -219,7 +208,7 @@ base::Result<std::unique_ptr<ClusterLock>> enter_cluster(MasterHost& host,
                                                          const JoinOptions& options,
                                                          const ApiEndpoint& api, bool repeats) {
     TRY(const net::CertificateRequest own, own_request(host));
-    TRY(const hosts::JoinAnswer answer, ask(host, api.url, options.token, api.tls.ca.pem, own));
+    TRY(const hosts::JoinAnswer answer, ask(host, api, options.token, own));
     TRY_VOID(write_files(host, answer, own.key));
     // Before the member is added: the cluster's settings may name files that this host lacks.
     TRY_VOID(check_config(host.config_file()));
@@ -262,9 +251,9 @@ base::Result<std::optional<MasterHost>> join_host(const JoinOptions& options) {
     };
     change.finish = [&](const MasterHost& host, bool resumes) -> base::Status {
         if (resumes && was_removed(host))
-            return base::Error(base::Code::kFailedPrecondition,
-                               "its member has been removed meanwhile; run coxctl leave --force "
-                               "here, and join again with a new token");
+            return failed_precondition(
+                "its member has been removed meanwhile; run coxctl leave --force "
+                "here, and join again with a new token");
         TRY_VOID(host.start());
         TRY_VOID(wait_until_known(host));
         TRY_VOID(is_standby ? wait_until_it_follows(host, kReadyTimeout)

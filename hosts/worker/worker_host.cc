@@ -5,8 +5,6 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include <sstream>
-
 #include "api/bootstrap_token.h"
 #include "api/codec/yaml.h"
 #include "api/names.h"
@@ -29,9 +27,6 @@
 
 namespace tools {
 
-namespace fs = std::filesystem;
-namespace json = boost::json;
-
 namespace {
 
 constexpr const char* kWorkerUnit = "coxswain-worker.service";
@@ -41,10 +36,6 @@ constexpr base::Millis kWorkerPatience{180'000};
 // Without systemd.
 Daemon worker_daemon() {
     return {"coxctl worker", kWorkerState};
-}
-
-std::string normal_directory(const std::string& path) {
-    return (fs::absolute(path) / "").lexically_normal().parent_path();
 }
 
 base::Status complete_config(WorkerConfig* config) {
@@ -58,20 +49,18 @@ base::Status complete_config(WorkerConfig* config) {
             fmt::format("{:?} is not a DNS name of at most {} characters; pass another --name",
                         config->name, kMaxName));
     for (const std::string& label : config->labels)
-        if (const auto valid = check_node_label(label); !valid)
-            return valid.error().with_context("--node-label");
+        TRY_VOID(in_context(check_node_label(label), "--node-label"));
     std::set<std::string> taints;
     for (const std::string& text : config->taints) {
-        const auto taint = parse_node_taint(text);
-        if (!taint) return taint.error().with_context("--node-taint");
-        if (!taints.insert(taint->key + ":" + taint->effect).second)
+        TRY(const auto taint, in_context(parse_node_taint(text), "--node-taint"));
+        if (!taints.insert(taint.key + ":" + taint.effect).second)
             return base::invalid_argument(
-                fmt::format("--node-taint: {}:{} is given twice", taint->key, taint->effect));
+                fmt::format("--node-taint: {}:{} is given twice", taint.key, taint.effect));
     }
     config->host_directory = normal_directory(config->host_directory);
     for (std::string& directory : config->programs)
         directory = normal_directory(directory);
-    if (const char* path = std::getenv("PATH")) config->path = path;
+    config->path = variable("PATH", config->path);
     std::string& socket = config->runtime_socket;
     if (socket.starts_with("unix://")) socket.erase(0, std::strlen("unix://"));
     if (!socket.empty()) socket = fs::absolute(socket);
@@ -180,9 +169,9 @@ base::Result<WorkerConfig> plan_worker(WorkerConfig config, const ClusterProfile
     for (const std::string& warning : verdict.warnings)
         say("warning: {}", warning);
     if (verdict.errors.empty()) return config;
-    return base::Error(base::Code::kFailedPrecondition,
-                       fmt::format("this host cannot be a worker yet, and was not changed:\n  {}",
-                                   fmt::join(verdict.errors, "\n  ")));
+    return failed_precondition(
+        fmt::format("this host cannot be a worker yet, and was not changed:\n  {}",
+                    fmt::join(verdict.errors, "\n  ")));
 }
 
 base::Status check_worker_address(const std::string& address, const ClusterProfile& cluster) {
@@ -243,11 +232,7 @@ std::vector<std::string> worker_problems() {
                       : worker_daemon().pid() == 0)
         return {"The worker's service is not running. Run coxctl start."};
     const auto status = base::read_file(kWorkerStatus);
-    std::istringstream lines(status ? *status : "It has no status: " + status.error().message);
-    std::vector<std::string> out;
-    for (std::string line; std::getline(lines, line);)
-        out.push_back(line);
-    return out;
+    return lines_of(status ? *status : "It has no status: " + status.error().message);
 }
 
 base::Status start_worker() {

@@ -19,9 +19,6 @@
 
 namespace tools {
 
-namespace pb = etcdserverpb;
-namespace json = boost::json;
-
 namespace {
 
 base::Status compact(std::int64_t revision, bool physical) {
@@ -132,9 +129,9 @@ base::Status print_status() {
     };
     TRY_VOID(each_member(ask, print_status_table));
     if (clusters.size() <= 1) return has_leader || clusters.empty() ? base::Status() : wait_for_leader();
-    return base::Error(base::Code::kFailedPrecondition,
-                       "these members belong to different clusters. After coxctl recover or "
-                       "restore, run coxctl leave --force on each node of the old cluster");
+    return failed_precondition(
+        "these members belong to different clusters. After coxctl recover or "
+        "restore, run coxctl leave --force on each node of the old cluster");
 }
 
 // Without a revision: at the newest of one member, for what they have each written last may differ
@@ -230,9 +227,7 @@ void add_admin_commands(CLI::App& app) {
     store_command(app, "defrag",
                   "Defragment the database of every member to release unused disk space.",
                   defragment);
-    auto* alarm =
-        app.add_subcommand("alarm", "List and disarm datastore alarms.");
-    alarm->require_subcommand(1);
+    auto* alarm = add_group(app, "alarm", "List and disarm datastore alarms.");
     store_command(*alarm, "list", "List the active alarms.", [] { return alarms(false); });
     store_command(*alarm, "disarm", "Disarm all active alarms.", [] { return alarms(true); });
 }

@@ -8,7 +8,6 @@
 #include <thread>
 
 #include "hosts/local/cluster.h"
-#include "hosts/local/local_webhooks.h"
 #include "hosts/local/owned.h"
 #include "hosts/local/temporary_cluster.h"
 #include "hosts/local/manifests.h"
@@ -74,8 +73,6 @@ base::Status down(const std::string& directory, bool remove) {
     return {};
 }
 
-volatile std::sig_atomic_t g_is_stopping = 0;
-
 // In the foreground: until a signal, or until no member runs.
 base::Status announce_and_serve(const Cluster& cluster, const StartFlags& flags) {
     if (cluster.members().size() == 1)
@@ -90,7 +87,7 @@ base::Status announce_and_serve(const Cluster& cluster, const StartFlags& flags)
                    shell_word(cluster.directory()),
                    flags.foreground ? "the cluster is ready\n" : "");
     std::fflush(stdout);
-    while (flags.foreground && g_is_stopping == 0) {
+    while (flags.foreground && g_is_interrupted == 0) {
         if (!cluster.is_running())
             return base::unavailable("every member has exited; see " + cluster.daemon("m1").log());
         std::this_thread::sleep_for(base::Millis(100));
@@ -99,9 +96,7 @@ base::Status announce_and_serve(const Cluster& cluster, const StartFlags& flags)
 }
 
 base::Status up(StartFlags flags) {
-    if (flags.foreground)
-        for (const int signal : {SIGINT, SIGTERM, SIGHUP})
-            std::signal(signal, [](int) { g_is_stopping = 1; });
+    if (flags.foreground) note_interruptions({SIGINT, SIGTERM, SIGHUP});
     TRY(auto manifests, read_fixture(&flags));
     bool is_new = false;
     TRY(Cluster cluster, prepare_cluster(flags, &is_new));
@@ -160,11 +155,6 @@ base::Result<int> run_with_cluster(StartFlags flags, const std::vector<std::stri
     auto code = use_cluster(temporary, flags.webhook_port, std::move(manifests), command);
     if (flags.keeps_failed && code.value_or(1) != 0) temporary.directory->keep();
     return code;
-}
-
-base::Status print_cluster(const std::string& directory, const std::string& format) {
-    TRY(const Cluster cluster, Cluster::open(directory));
-    return print_cluster_status(cluster, format == "json");
 }
 
 // The separate process that `which` names, or the one that leads the role `which`. Nullopt if it is
@@ -261,9 +251,8 @@ void add_start_flags(CLI::App* app, StartFlags& flags) {
     app->add_flag("--foreground", flags.foreground,
                   "Print \"the cluster is ready\", and keep running. The cluster stops when this "
                   "process ends.");
-    app->add_option("-o,--output", flags.format, "Output format: text, or the json of status.")
-        ->check(CLI::IsMember({"text", "json"}))
-        ->capture_default_str();
+    add_text(app, "-o,--output", flags.format, "Output format: text, or the json of status.",
+             {"text", "json"});
 }
 
 std::vector<std::string> g_command;  // of run
@@ -315,9 +304,7 @@ int take_cluster_run_command(int argc, char** argv) {
 }
 
 void add_cluster_commands(CLI::App& app) {
-    auto* cluster =
-        app.add_subcommand("cluster", "Run a local cluster as processes on this machine.");
-    cluster->require_subcommand(1);
+    auto* cluster = add_group(app, "cluster", "Run a local cluster as processes on this machine.");
     // CLI11 keeps references: these live as long as the process.
     static StartFlags flags;
     static ClusterOptions& options = flags.options;
@@ -359,8 +346,7 @@ void add_cluster_commands(CLI::App& app) {
     auto* clone_command = command(
         "clone", "Start an independent copy of a running or stopped cluster, on ports of its own.",
         clone);
-    clone_command->add_option("--to", destination, "Empty or new directory for the copy.")
-        ->required();
+    add_required(clone_command, "--to", destination, "Empty or new directory for the copy.");
     clone_command->add_option("--base-port", options.base_port,
                               "First port of the copy's range. Default: free ports are chosen.");
     add_start_flags(clone_command, flags);
@@ -373,10 +359,12 @@ void add_cluster_commands(CLI::App& app) {
         command("status",
                 "Show each member's health and endpoints, and the current leaders. Exit with 1 if "
                 "the cluster has no quorum, or no API server.",
-                [] { return print_cluster(options.directory, format); });
-    status_command->add_option("-o,--output", format, "Output format: table or json.")
-        ->check(CLI::IsMember({"table", "json"}))
-        ->capture_default_str();
+                []() -> base::Status {
+                    TRY(const Cluster opened, Cluster::open(options.directory));
+                    return print_cluster_status(opened, format == "json");
+                });
+    add_text(status_command, "-o,--output", format, "Output format: table or json.",
+             {"table", "json"});
 
     auto member_command = [&](const char* name, const char* help, auto run) {
         command(name, help, run)

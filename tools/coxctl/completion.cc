@@ -1,10 +1,9 @@
-#include "tools/coxctl/completion.h"
-
 #include <CLI/CLI.hpp>
 #include <cstdlib>
 
 #include "hosts/local/cluster.h"
 #include "hosts/node/host_store.h"
+#include "tools/coxctl/commands.h"
 #include "tools/coxctl/host_commands.h"
 #include "tools/coxctl/store_client.h"
 #include "tools/usage.h"
@@ -45,11 +44,9 @@ Names list_with_flags(const OpenValue& value, base::Result<Names> (*list)()) {
     const bool is_for_host = value.command.get_option_no_throw("--cluster") == nullptr;
     Names words{"list", "--timeout-ms=1000"};
     if (is_for_host) {
-        const char* directory = std::getenv("COXSWAIN_HOST_DIR");
+        const std::string directory = variable("COXSWAIN_HOST_DIR", host_directory());
         const auto given = value.flags.find("dir");
-        words.push_back("--host-dir=" + (given != value.flags.end() ? given->second
-                                         : directory != nullptr     ? directory
-                                                                    : host_directory()));
+        words.push_back("--host-dir=" + (given != value.flags.end() ? given->second : directory));
     }
     for (const char* name : {"cluster", "endpoints", "host-dir", "cacert", "cert", "key-file"})
         if (const auto given = value.flags.find(name); given != value.flags.end())

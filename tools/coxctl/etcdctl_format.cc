@@ -1,5 +1,3 @@
-#include "tools/coxctl/etcdctl_format.h"
-
 #include <fmt/format.h>
 #include <google/protobuf/message.h>
 
@@ -8,11 +6,11 @@
 
 #include "base/bytes.h"
 #include "base/check.h"
+#include "hosts/system/aliases.h"
 #include "tools/coxctl/output.h"
+#include "tools/coxctl/responses.h"
 
 namespace tools {
-
-namespace json = boost::json;
 
 namespace {
 

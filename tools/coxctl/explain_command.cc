@@ -40,9 +40,7 @@ struct Answer {
 base::Result<scheduler::Configuration> configuration_of(const std::string& path) {
     if (path.empty()) return scheduler::default_configuration();
     TRY(const std::string file, base::read_file(path));
-    auto read = scheduler::read_configuration(file);
-    if (!read) return read.error().with_context(path);
-    return read;
+    return in_context(scheduler::read_configuration(file), path);
 }
 
 base::Result<scheduler::Framework> framework_of(const Pod& pod,
@@ -160,7 +158,7 @@ void add_explain_command(CLI::App& app) {
                                  "Show, for each node, why a pod does not fit or how the "
                                  "scheduler's plugins score the node.",
                                  [] { return explain(flags); });
-    command->add_option("pod", flags.pod, "Name of the pod.")->required();
+    add_required(command, "pod", flags.pod, "Name of the pod.");
     command->add_option(
         "-n,--namespace", flags.namespace_name,
         "Namespace of the pod. Default: the namespace of the kubeconfig's current context.");

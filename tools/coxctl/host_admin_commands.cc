@@ -29,8 +29,6 @@
 
 namespace tools {
 
-namespace json = boost::json;
-
 namespace {
 
 struct Flags {
@@ -84,9 +82,8 @@ struct Row {
 
 base::Status add_row(const char* what, const std::string& file, std::string_view pem,
                      std::vector<Row>* out) {
-    auto info = net::parse_certificate(pem);
-    if (!info) return info.error().with_context(file);
-    out->push_back({what, file, std::move(*info)});
+    TRY(auto info, in_context(net::parse_certificate(pem), file));
+    out->push_back({what, file, std::move(info)});
     return {};
 }
 
@@ -213,8 +210,7 @@ base::Status replace_external_cas(const MasterHost& host, hosts::Keyring* keyrin
 
 base::Status certs_renew(const MasterHost& host) {
     for (const auto& name : flags.names)
-        if (auto valid = hosts::parse_api_name(name); !valid)
-            return valid.error().with_context("--add-name");
+        TRY_VOID(in_context(hosts::parse_api_name(name), "--add-name"));
     TRY(const Config config, flags.removed_names.empty() ? Config() : host.config());
     for (const auto& name : flags.removed_names)
         if (const auto api = hosts::parse_api_name(name);
@@ -283,24 +279,21 @@ base::Status certs_renew(const MasterHost& host) {
 base::Status secrets_status() {
     if (local_cluster_directory().empty()) return print_secrets_status(host_directory(), as_json());
     TRY(const Cluster cluster, open_local_cluster());
-    TRY(const Target store, target_of(cluster));
-    return print_secrets_status(store, as_json());
+    return print_secrets_status(target_of(cluster), as_json());
 }
 
 }  // namespace
 
 void add_host_admin_commands(CLI::App& app) {
-    auto* token = app.add_subcommand(
-        "token",
+    auto* token = add_group(
+        app, "token",
         "Manage the tokens with which control-plane nodes, standbys and worker nodes join.");
-    token->require_subcommand(1);
     auto* create = node_command(
         *token, "create", "Create a join token and print the command to run on the joining host.",
         create_token);
     add_number(create, "--uses", flags.uses, "Number of hosts that can join with the token.", 1,
                99);
-    create->add_option("--ttl", flags.life, "Lifetime of the token, as a duration such as 1h.")
-        ->capture_default_str();
+    add_text(create, "--ttl", flags.life, "Lifetime of the token, as a duration such as 1h.");
 
     create->add_option("--replace", flags.replaces,
                        "Name of the failed control-plane node that the joining host replaces.");
@@ -324,9 +317,8 @@ void add_host_admin_commands(CLI::App& app) {
                    "Create a token for an arbiter, a small host that only votes in the datastore.")
         ->excludes("--standby", "--node", "--worker");
 
-    auto* certs = app.add_subcommand(
-        "certs", "Inspect and renew the certificates of this control-plane node.");
-    certs->require_subcommand(1);
+    auto* certs =
+        add_group(app, "certs", "Inspect and renew the certificates of this control-plane node.");
     add_cluster_option(host_command(*certs, "status",
                                     "List the certificates with their purposes and expiry dates.",
                                     certs_status));
@@ -351,8 +343,7 @@ void add_host_admin_commands(CLI::App& app) {
                     "Let --external-ca drop a trusted CA, or --remove-name the VIP.");
     add_dry_run_flag(renew, &flags.dry_run);
 
-    auto* secrets = app.add_subcommand("secrets", "Manage the encryption of Secrets at rest.");
-    secrets->require_subcommand(1);
+    auto* secrets = add_group(app, "secrets", "Manage the encryption of Secrets at rest.");
     add_cluster_option(host_command(*secrets, "status",
                                     "Show the current key and how the Secrets are stored.",
                                     secrets_status));

@@ -17,9 +17,6 @@
 
 namespace tools {
 
-namespace pb = etcdserverpb;
-namespace json = boost::json;
-
 namespace {
 
 struct KeyFlags {
@@ -140,9 +137,8 @@ base::Status delete_keys() {
 base::Status put_key() {
     pb::PutRequest request;
     if (!key_flags.lease.empty()) {
-        const auto id = lease_id(key_flags.lease);
-        if (!id) return id.error().with_context("--lease");
-        request.set_lease(*id);
+        TRY(const auto id, in_context(lease_id(key_flags.lease), "--lease"));
+        request.set_lease(id);
     }
     request.set_key(key_flags.range.key);
     request.set_value(key_flags.value);
@@ -205,7 +201,7 @@ void add_key_commands(CLI::App& app) {
     list->add_option("--rev", flags.revision, "Read at this revision.");
 
     auto* put = etcdctl_command(app, "put", "Write a key.", put_key);
-    put->add_option("key", flags.range.key, "Key to write.")->required();
+    add_required(put, "key", flags.range.key, "Key to write.");
     auto* value = put->add_option(
         "value", flags.value, "Value to write. Without it, or with -, standard input is the value.");
     put->add_option("--lease", flags.lease, "Hexadecimal ID of the lease to attach the key to.");

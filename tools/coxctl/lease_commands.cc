@@ -13,9 +13,6 @@
 
 namespace tools {
 
-namespace pb = etcdserverpb;
-namespace json = boost::json;
-
 namespace {
 
 bool is_simple_write_out() {
@@ -27,9 +24,7 @@ std::string lease_name(std::int64_t id) {
 }
 
 base::Status grant_lease(std::int64_t ttl) {
-    pb::LeaseGrantRequest request;
-    request.set_ttl(ttl);
-    TRY(const auto response, call(request));
+    TRY(const auto response, call(hosts::lease_of(ttl)));
     const std::string name = lease_name(response.id());
     return print_response(response, {{"id", name}, {"ttl", response.ttl()}},
                           fmt::format("lease {} granted with TTL({}s)\n", name, response.ttl()));
@@ -129,10 +124,10 @@ void add_lease_commands(CLI::App& app) {
     static std::int64_t ttl = 0;
     static std::string text;
     static bool with_keys = false, once = false;
-    auto* group = app.add_subcommand("lease", "Manage datastore leases.")->require_subcommand(1);
+    auto* group = add_group(app, "lease", "Manage datastore leases.");
     const auto add = [&](const char* name, const char* help, base::Status (*run)()) {
         auto* command = etcdctl_command(*group, name, help, run);
-        command->add_option("id", text, "Hexadecimal lease ID.")->required();
+        add_required(command, "id", text, "Hexadecimal lease ID.");
         return command;
     };
     etcdctl_command(*group, "grant", "Create a lease.", [] { return grant_lease(ttl); })

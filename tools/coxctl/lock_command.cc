@@ -12,15 +12,13 @@
 
 #include "base/blocking.h"
 #include "hosts/local/owned.h"
-#include "kvstore/mvcc/schema.h"
+#include "hosts/system/progress.h"
 #include "tools/coxctl/commands.h"
 #include "tools/coxctl/responses.h"
 #include "tools/coxctl/store_client.h"
 #include "tools/coxctl/store_connection.h"
 
 namespace tools {
-
-namespace pb = etcdserverpb;
 
 namespace {
 
@@ -39,8 +37,6 @@ struct LockState {
     std::atomic<bool> is_released = false;
 };
 
-volatile std::sig_atomic_t g_is_interrupted = 0;
-
 class LockHolder {
   public:
     LockHolder(base::Loop& loop, const Target& store, const LockFlags& flags, LockState* state)
@@ -53,10 +49,8 @@ class LockHolder {
 
     // Acquires the lock, and holds it until it is released or lost.
     base::Task<void> run() {
-        pb::LeaseGrantRequest grant;
-        grant.set_ttl(ttl_seconds_);
         const auto began = std::chrono::steady_clock::now();
-        CO_TRY(const auto lease, co_await call_within_timeout(grant));
+        CO_TRY(const auto lease, co_await call_within_timeout(hosts::lease_of(ttl_seconds_)));
         lease_ = lease.id();
         ttl_seconds_ = lease.ttl();
         expiry_ = began + std::chrono::seconds(ttl_seconds_);
@@ -134,9 +128,7 @@ class LockHolder {
         is_new->set_key(key);
         is_new->set_target(pb::Compare::CREATE);
         is_new->set_create_revision(0);
-        pb::PutRequest* put = txn.add_success()->mutable_request_put();
-        put->set_key(key);
-        put->set_lease(lease_);
+        *txn.add_success()->mutable_request_put() = hosts::put_of(key, "", lease_);
         txn.add_success()->mutable_request_range()->set_key(key);
         txn.add_failure()->mutable_request_range()->set_key(key);
         CO_TRY(const auto done, co_await connection_.call(txn, timeout_));
@@ -148,9 +140,7 @@ class LockHolder {
     // Takes the lock, or waits for a change of the key that precedes this holder's.
     base::Task<void> take_turn() {
         CO_TRY(pb::RangeResponse own, co_await enqueue());
-        pb::RangeRequest newest;
-        newest.set_key(prefix_);
-        newest.set_range_end(kvstore::schema::prefix_end(prefix_));
+        pb::RangeRequest newest = hosts::range_below(prefix_);
         newest.set_max_create_revision(own.kvs(0).create_revision());
         newest.set_sort_target(pb::RangeRequest::CREATE);
         newest.set_sort_order(pb::RangeRequest::DESCEND);
@@ -187,11 +177,6 @@ class LockHolder {
     base::Status outcome_;
 };
 
-base::Task<void> hold_lock(base::Loop* loop, Target store, LockFlags flags, LockState* state) {
-    LockHolder holder(*loop, store, flags, state);
-    co_return co_await holder.run();
-}
-
 // The thread blocks all signals, so that they reach the main thread.
 std::future<base::Status> start_holder(const Target& store, const LockFlags& flags,
                                        LockState* state) {
@@ -201,8 +186,10 @@ std::future<base::Status> start_holder(const Target& store, const LockFlags& fla
     ::pthread_sigmask(SIG_BLOCK, &all, &before);
     const absl::Cleanup unblock = [&] { ::pthread_sigmask(SIG_SETMASK, &before, nullptr); };
     return std::async(std::launch::async, [store, flags, state] {
-        return base::run_blocking<void>(
-            [&](base::Loop& loop) { return hold_lock(&loop, store, flags, state); });
+        return base::run_blocking<void>([&](base::Loop& loop) -> base::Task<void> {
+            LockHolder holder(loop, store, flags, state);
+            co_return co_await holder.run();
+        });
     });
 }
 
@@ -250,7 +237,7 @@ void add_lock_command(CLI::App& app) {
         "Wait for a lock, and hold it while a command runs, or until interrupted. The exit code is "
         "the command's.",
         [] { return lock_and_run(flags); });
-    command->add_option("name", flags.name, "Name of the lock.")->required();
+    add_required(command, "name", flags.name, "Name of the lock.");
     command->add_option("command", flags.program,
                         "Command to run, after -- if it has flags. It gets ETCD_LOCK_KEY and "
                         "ETCD_LOCK_REV, and SIGTERM if the lock is lost.");

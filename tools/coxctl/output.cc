@@ -12,10 +12,9 @@
 #include "base/bytes.h"
 #include "base/check.h"
 #include "base/file.h"
+#include "hosts/system/aliases.h"
 
 namespace tools {
-
-namespace json = boost::json;
 
 namespace {
 
@@ -128,16 +127,6 @@ bool prints_to_terminal() {
 
 std::string one_line(std::string_view name) {
     return g_is_terminal ? with_escapes(name, "") : std::string(name);
-}
-
-std::string printable_ascii(std::string_view text) {
-    std::string out;
-    for (const char c : text)
-        if (c >= ' ' && c <= '~')
-            out += c;
-        else
-            out += fmt::format("\\x{:02x}", static_cast<unsigned char>(c));
-    return out;
 }
 
 bool is_utf8(std::string_view text) {

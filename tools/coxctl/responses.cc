@@ -3,7 +3,6 @@
 #include <fmt/format.h>
 
 #include "api/codec/yaml.h"
-#include "tools/coxctl/etcdctl_format.h"
 #include "tools/coxctl/store_client.h"
 #include "tools/coxctl/stored_value.h"
 
@@ -35,10 +34,7 @@ bool print_for_write_out(const google::protobuf::Message& response) {
 
 base::Status print_response(const google::protobuf::Message& response,
                             const boost::json::object& json, const std::string& text) {
-    if (as_json())
-        print_json(json);
-    else if (!print_for_write_out(response))
-        fmt::print("{}", text);
+    if (as_json() || !print_for_write_out(response)) (void)print_result(json, text);
     (void)std::fflush(stdout);
     return {};
 }

@@ -7,7 +7,9 @@
 #include <string>
 #include <vector>
 
-#include "base/result.h"
+#include "hosts/coordination/requests.h"
+#include "hosts/system/aliases.h"
+#include "hosts/system/errors.h"
 #include "kvstore/admin/store_call.h"
 #include "tools/coxctl/output.h"
 
@@ -30,7 +32,7 @@ bool has_named_target();
 // Whether target() has selected this host's control plane.
 bool targets_host();
 // All members of a local cluster, with its administrator's certificate.
-base::Result<Target> target_of(const Cluster& cluster);
+Target target_of(const Cluster& cluster);
 // For what each member is asked alone: the same, or where only this host's master is known, with
 // all members that it knows.
 base::Result<Target> every_member();
@@ -54,6 +56,14 @@ void set_exit_code(int code);
 // Whether the running command has this flag on its command line, and not only from a variable.
 bool has_flag(const std::string& name);
 
+// A command that needs one of its own commands.
+CLI::App* add_group(CLI::App& parent, const char* name, const char* help);
+// A flag or an argument that must be given.
+CLI::Option* add_required(CLI::App* command, const char* name, std::string& value,
+                          const char* help);
+// One whose default is `value`. Unless `choices` is empty, it takes only those.
+CLI::Option* add_text(CLI::App* command, const char* name, std::string& value, const char* help,
+                      const std::vector<std::string>& choices = {});
 // A flag with bounds. Its default is `value`.
 CLI::Option* add_number(CLI::App* command, const char* name, int& value, const char* help,
                         int least, int most);

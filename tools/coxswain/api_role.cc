@@ -22,10 +22,8 @@
 #include "hosts/worker/pod_tunnel.h"
 #include "kvstore/history_compactor.h"
 #include "kvstore/prefixed_client.h"
-#include "kvstore/remote_client.h"
 #include "net/https_proxy.h"
 #include "net/tls_session.h"
-#include "tools/coxswain/balancer_support.h"
 #include "tools/coxswain/role_listener.h"
 
 namespace tools {
@@ -136,12 +134,11 @@ base::Result<apiserver::ApiServerOptions> server_options(const Config& config) {
     options.insecure = config.insecure;
     options.kubelets = kubelet_options(config);
     TRY(options.egress, apiserver::Egress::read(config.api.egress_file));
-    const auto proxy = config.api.proxy().or_environment().proxy();
-    if (!proxy) return proxy.error().with_context("--https-proxy");
-    options.egress.https = *proxy;
+    TRY(const auto proxy, in_context(config.api.proxy().or_environment().proxy(), "--https-proxy"));
+    options.egress.https = proxy;
     if (!options.egress.names.contains("cluster") && !config.store.pod_network.empty())
         options.egress.cluster = pod_tunnel_proxy(config);
-    if (!options.egress.control_plane) options.egress.control_plane = *proxy;
+    if (!options.egress.control_plane) options.egress.control_plane = proxy;
     TRY_VOID(configure_proxy_protocol(config, &options.http));
     options.audit = config.api.audit;
     options.tracing_file = config.api.tracing_file;
@@ -270,7 +267,7 @@ struct ApiLoop {
         // Where the store has no leader, nobody would answer.
         if (store) patience.every(kPatience, [this] { store->give_up(); });
         co_await tasks.stop();
-        if (roles) co_await roles->stop();
+        if (roles) co_await roles->http().stop(base::Millis(0));
     }
 
     base::Awaitable<void> stop_server() {
@@ -389,7 +386,6 @@ base::Result<std::unique_ptr<ApiRole>> ApiRole::start(const Config& config, Stor
 
 // Whether the file can be appended to, or created with its parents. Changes nothing.
 static base::Status check_writable(const std::string& path) {
-    namespace fs = std::filesystem;
     std::error_code ec;
     const fs::path file = fs::absolute(path, ec);
     fs::path existing = file;

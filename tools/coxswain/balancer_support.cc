@@ -1,11 +1,10 @@
-#include "tools/coxswain/balancer_support.h"
-
 #include "api/ip.h"
 #include "base/clock.h"
 #include "hosts/balancer/backends.h"
 #include "hosts/balancer/haproxy_sync.h"
 #include "hosts/node/host_store.h"
 #include "kvstore/admin/known_peers.h"
+#include "tools/coxswain/api_role.h"
 
 namespace tools {
 namespace {
@@ -77,9 +76,7 @@ base::Awaitable<void> serve_backends(const Config* config, StoreRole* member,
             net::Response::of(403, "a valid client certificate of the group " +
                                        std::string(kBalancerGroup) + " is required"));
     // After a linearizable read, this member's list is current.
-    etcdserverpb::RangeRequest request;
-    request.set_key(kBackendsPath);
-    if (const auto read = co_await store->range(std::move(request)); !read)
+    if (const auto read = co_await store->range(hosts::range_of(kBackendsPath)); !read)
         co_return exchange->respond(net::Response::of(503, read.error().message));
     const auto list = co_await member->members();
     const auto api = net::Endpoint::parse(config->api.listen_api).value();

@@ -1,5 +1,3 @@
-#include "tools/coxswain/etcd_config_file.h"
-
 #include <fmt/format.h>
 
 #include <boost/json/serialize.hpp>
@@ -10,12 +8,13 @@
 
 #include "api/codec/yaml.h"
 #include "base/file.h"
+#include "hosts/system/aliases.h"
 #include "hosts/upstream_flags/table.h"
+#include "tools/coxswain/etcd_program.h"
 
 namespace tools {
 namespace {
 
-namespace json = boost::json;
 namespace upstream = hosts::upstream_flags;
 
 // Removes the flag from the arguments, and returns its last value, or else its variable's.
@@ -65,8 +64,9 @@ std::string tls_flag(bool is_peer, const std::string& key) {
     return is_peer ? "peer-" + key : key;
 }
 
-class EtcdFileReader {
-  public:
+struct EtcdFileReader {
+    std::vector<std::string> arguments;
+    std::vector<std::string> unknown_keys;
     base::Status read(const std::string& path) {
         TRY(const std::string text, base::read_file(path));
         TRY(const json::value settings, api::parse_yaml(text));
@@ -83,10 +83,6 @@ class EtcdFileReader {
         return {};
     }
 
-    std::vector<std::string> take_arguments() { return std::move(arguments_); }
-    const std::vector<std::string>& unknown_keys() const { return unknown_keys_; }
-
-  private:
     base::Status add_section(const std::string& section, bool is_peer, const json::value& keys) {
         if (keys.is_null()) return {};
         if (!keys.is_object())
@@ -106,16 +102,13 @@ class EtcdFileReader {
         if (text && text->empty()) return {};
         const bool is_command = flag == "help" || flag == "version" || flag == "config-file";
         if (is_command || upstream::find_flag(upstream::Component::kEtcd, flag) == nullptr)
-            unknown_keys_.push_back(key);
+            unknown_keys.push_back(key);
         else if (text)
-            arguments_.push_back(fmt::format("--{}={}", flag, *text));
+            arguments.push_back(fmt::format("--{}={}", flag, *text));
         else
             return text.error().with_context(key);
         return {};
     }
-
-    std::vector<std::string> arguments_;
-    std::vector<std::string> unknown_keys_;
 };
 
 }  // namespace
@@ -127,12 +120,12 @@ base::Result<upstream::ProgramArguments> translate_etcd(upstream::Invocation inv
     const std::string origin = "--config-file " + path;
     EtcdFileReader reader;
     if (const auto read = reader.read(path); !read) return read.error().with_context(origin);
-    invocation.arguments = reader.take_arguments();
+    invocation.arguments = std::move(reader.arguments);
     invocation.getenv = [](const char*) -> const char* { return nullptr; };
     auto out = translate_program(invocation);
     if (!out) return out.error().with_context(origin);
     out->notes.push_back(origin + " replaces all other flags and ETCD_ variables");
-    for (const std::string& key : reader.unknown_keys())
+    for (const std::string& key : reader.unknown_keys)
         out->warnings.push_back(fmt::format("{}: ignoring the unknown key {}", origin, key));
     return out;
 }

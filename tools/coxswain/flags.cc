@@ -1,14 +1,12 @@
 #include "tools/coxswain/flags.h"
 
-#include <fmt/format.h>
-
 #include <CLI/CLI.hpp>
 #include <algorithm>
 
 #include "base/log.h"
 #include "base/log_format.h"
 #include "client/diagnostics/pages.h"
-#include "tools/coxswain/metric_settings.h"
+#include "tools/coxswain/config.h"
 
 namespace tools {
 
@@ -20,10 +18,6 @@ std::string variable_of(const std::string& name) {
     for (char& c : out)
         c = c == '-' ? '_' : static_cast<char>(std::toupper(c));
     return out;
-}
-
-Texts texts_given(const CLI::Option& flag, const Binding& value) {
-    return value.is_list() ? flag.results() : Texts{flag.results().back()};
 }
 
 void publish_flags(const SettingReader& reader, const std::string& config_file) {
@@ -77,7 +71,8 @@ base::Status CommandFlags::read(std::string_view log_name) {
             if (flag->empty() ||
                 from_environment == (std::ranges::count(app_.parse_order(), flag) > 0))
                 continue;
-            reader_.add(setting.name, {texts_given(*flag, setting.value),
+            const Texts& all = flag->results();
+            reader_.add(setting.name, {setting.value.is_list() ? all : Texts{all.back()},
                                        from_environment ? flag->get_envname() : ""});
         }
     };

@@ -7,6 +7,7 @@
 #include "base/file.h"
 #include "base/log.h"
 #include "hosts/coordination/fence.h"
+#include "hosts/coordination/requests.h"
 #include "hosts/keys/join.h"
 #include "hosts/keys/keeper.h"
 #include "hosts/system/own_address.h"
@@ -43,11 +44,9 @@ std::string own_api_url(const Config& c) {
     const auto known = net::Endpoint::parse(client_url(c));
     const auto api = net::Endpoint::parse(c.api.listen_api);
     if (!known || !api) return {};
-    if (!c.store_endpoints.empty()) {
-        const std::string& host = is_everywhere(api->host) ? c.api.advertise_address : api->host;
-        return "https://" + net::Endpoint{host, api->port}.to_string();
-    }
-    return "https://" + net::Endpoint{known->host, api->port}.to_string();
+    const std::string& listened = is_everywhere(api->host) ? c.api.advertise_address : api->host;
+    const std::string& host = c.store_endpoints.empty() ? known->host : listened;
+    return "https://" + net::Endpoint{host, api->port}.to_string();
 }
 
 base::Result<hosts::KeeperOptions> keeper_options(const Config& c) {
@@ -64,8 +63,7 @@ base::Awaitable<void> confirm_keyring(std::shared_ptr<kvstore::Client> store,
                                       hosts::KeeperOptions options, base::TaskGroup* tasks,
                                       std::atomic<bool>* has_caught_up) {
     while (!tasks->stopping()) {
-        etcdserverpb::RangeRequest request;
-        request.set_key(std::string(hosts::kKeyringKey));
+        auto request = hosts::range_of(hosts::kKeyringKey);
         request.set_keys_only(*has_caught_up);
         const auto found = co_await store->range(std::move(request));
         if (tasks->stopping()) co_return;

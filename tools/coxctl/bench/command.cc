@@ -40,8 +40,6 @@ struct Flags {
     std::string versus_user;
 };
 
-volatile std::sig_atomic_t g_is_interrupted = 0;
-
 // The first signal ends the load, so that the keys can be removed. A second one ends the process.
 void catch_interruptions() {
     struct sigaction action {};
@@ -149,8 +147,7 @@ class Datastore {
 base::Result<Datastore> connect_versus(const Flags& flags) {
     if (flags.versus.size() == 1 && std::filesystem::is_directory(flags.versus[0])) {
         TRY(const Cluster cluster, Cluster::open(flags.versus[0]));
-        TRY(const Target target, target_of(cluster));
-        return Datastore::connect(target, "");
+        return Datastore::connect(target_of(cluster), "");
     }
     TRY(const Target target, make_target(flags.versus, flags.versus_tls, flags.versus_user));
     return Datastore::connect(target, "");
@@ -193,9 +190,8 @@ base::Status run_bench(Flags flags) {
     TRY(flags.options.duration, base::parse_duration("--duration", flags.duration));
     std::vector<Datastore> datastores;
     if (!flags.versus.empty()) {
-        auto versus = connect_versus(flags);
-        if (!versus) return versus.error().with_context("--versus");
-        datastores.push_back(std::move(*versus));
+        TRY(auto versus, in_context(connect_versus(flags), "--versus"));
+        datastores.push_back(std::move(versus));
     }
     std::optional<TemporaryCluster> temporary;
     if (!has_named_target()) {
@@ -235,10 +231,8 @@ void add_load_flags(CLI::App* command, Flags& flags) {
         ->check(CLI::Range(1, kMost))
         ->default_str("1,500");
     auto* duration =
-        command
-            ->add_option("--duration", flags.duration,
-                         "Time for each row. A row ends earlier if it would fill the datastore.")
-            ->capture_default_str();
+        add_text(command, "--duration", flags.duration,
+                 "Time for each row. A row ends earlier if it would fill the datastore.");
     command
         ->add_option("--operations", options.operations,
                      "Number of puts or gets for each row, instead of a duration.")

@@ -8,14 +8,14 @@
 #include "api/codec/wire.h"
 #include "base/blocking.h"
 #include "base/random.h"
+#include "hosts/coordination/requests.h"
+#include "hosts/system/aliases.h"
 #include "kvstore/errors.h"
 #include "kvstore/mvcc/schema.h"
-#include "kvstore/proto/rpc.pb.h"
 
 namespace tools::bench {
 namespace {
 
-namespace pb = etcdserverpb;
 using std::chrono::steady_clock;
 
 // Values are windows of so many random bytes, so that neither the log nor a table compresses them.
@@ -146,8 +146,7 @@ class Run {
 
     std::pair<const char*, std::string> next_request(std::int64_t operations) {
         if (plan_.workload == Workload::kGet) {
-            pb::RangeRequest get;
-            get.set_key(key_of(std::int64_t(random_.below(plan_.written->keys))));
+            auto get = hosts::range_of(key_of(std::int64_t(random_.below(plan_.written->keys))));
             get.set_serializable(options_.is_serializable);
             return {Rpc<pb::RangeRequest>::kPath, get.SerializeAsString()};
         }
@@ -190,8 +189,7 @@ class Run {
     // The handshake is not part of the measurement. A linearizable read also makes sure that the
     // member has all keys, and none of them arrives as an event.
     base::Awaitable<void> connect(net::GrpcChannel* channel, std::size_t watches) {
-        pb::RangeRequest get;
-        get.set_key(plan_.prefix);
+        const auto get = hosts::range_of(plan_.prefix);
         const auto response =
             co_await channel->call(Rpc<pb::RangeRequest>::kPath, get.SerializeAsString(),
                                    target_.timeout, target_.metadata());
@@ -280,11 +278,6 @@ std::int64_t most_timed_puts(const Target& target, int value_bytes) {
     return std::min(left / 4, std::int64_t{256} << 20) / (value_bytes + kBytesPerKey);
 }
 
-base::Task<Measurement> measure_on(base::Loop* loop, Run::Plan plan) {
-    Run run(*loop, std::move(plan));
-    co_return co_await run.measure();
-}
-
 }  // namespace
 
 Load::Load(Target target)
@@ -297,9 +290,9 @@ base::Result<Measurement> Load::measure(Workload workload, int clients, const Op
     // An earlier token may have expired.
     if (!target_.user.empty()) TRY_VOID(target_.sign_in());
     const std::int64_t most_puts = most_timed_puts(target_, options.value_bytes);
-    return base::run_blocking<Measurement>([&](base::Loop& loop) {
-        return measure_on(&loop,
-                          {&target_, &options, prefix_, &written_, most_puts, workload, clients});
+    return base::run_blocking<Measurement>([&](base::Loop& loop) -> base::Task<Measurement> {
+        Run run(loop, {&target_, &options, prefix_, &written_, most_puts, workload, clients});
+        co_return co_await run.measure();
     });
 }
 
@@ -313,12 +306,8 @@ base::Status Load::remove_keys() {
         return slice == slices ? kvstore::schema::prefix_end(prefix_)
                                : fmt::format("{}{:08x}", prefix_, (slice << 32) / slices);
     };
-    for (std::int64_t slice = 0; slice < slices; ++slice) {
-        pb::DeleteRangeRequest request;
-        request.set_key(bound(slice));
-        request.set_range_end(bound(slice + 1));
-        TRY_VOID(target_.call(request));
-    }
+    for (std::int64_t slice = 0; slice < slices; ++slice)
+        TRY_VOID(target_.call(hosts::deletion_of(bound(slice), bound(slice + 1))));
     if (written_.has_unanswered_put)
         return base::unavailable("a put without a response may still be applied");
     return {};
