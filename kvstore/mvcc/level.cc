@@ -2,10 +2,11 @@
 
 #include <leveldb/write_batch.h>
 #include <algorithm>
+#include <charconv>
 #include <cmath>
 #include <cstdlib>
-#include <sstream>
 #include <string>
+#include <string_view>
 
 #include "base/file.h"
 #include "kvstore/mvcc/files.h"
@@ -17,6 +18,14 @@ namespace {
 
 // Four times what is LevelDB's own choice: fewer to look after where there are gigabytes.
 constexpr std::size_t kTableBytes = 8 << 20;
+
+// Removes spaces and a decimal number from the front of `text`. False if there is no number.
+bool take_number(std::string_view* text, std::uint64_t* out) {
+    text->remove_prefix(std::min(text->find_first_not_of(' '), text->size()));
+    const auto [end, error] = std::from_chars(text->data(), text->data() + text->size(), *out);
+    text->remove_prefix(end - text->data());
+    return error == std::errc();
+}
 
 // Blocks are compressed one by one. At LevelDB's default of 4 KiB, each pod would be alone in its
 // block. Larger blocks make each uncached read slower.
@@ -99,14 +108,15 @@ std::array<std::uint64_t, 7> Database::Level::levels() const {
     // A line for each level that has tables: the level, their number, their megabytes, …
     std::string text;
     db_->GetProperty("leveldb.stats", &text);
-    std::istringstream lines(text);
-    for (std::string line; std::getline(lines, line);) {
-        std::istringstream in(line);
-        std::size_t level = 0;
-        double tables = 0;
-        double megabytes = 0;
-        if (in >> level >> tables >> megabytes && level < out.size())
-            out[level] = static_cast<std::uint64_t>(megabytes) << 20;
+    for (std::string_view rest = text; !rest.empty();) {
+        std::string_view line = rest.substr(0, rest.find('\n'));
+        rest.remove_prefix(std::min(line.size() + 1, rest.size()));
+        std::uint64_t level = 0;
+        std::uint64_t tables = 0;
+        std::uint64_t megabytes = 0;
+        if (take_number(&line, &level) && take_number(&line, &tables) &&
+            take_number(&line, &megabytes) && level < out.size())
+            out[level] = megabytes << 20;
     }
     return out;
 }

@@ -32,6 +32,9 @@ TEST_F(MvccTest, OfACompactedDatabaseLittleIsInUse) {
     ASSERT_TRUE(db_->sync());
     EXPECT_GT(db_->approximate_size(), 7'500'000);
     EXPECT_GT(db_->measure_live(), 7'500'000);
+    // From LevelDB's statistics, which give each level in whole MiB.
+    EXPECT_GE(db_->room_to_merge(), 7U << 20);
+    EXPECT_LT(db_->room_to_merge(), 10U << 20);
     ASSERT_TRUE(store_->compact(store_->revision()));
     while (store_->scrub(1000)) {
     }
