@@ -24,6 +24,8 @@ Log::Log(RecoveredLog recovered, EntrySource& source)
 
 Term Log::term_of(Index index) const {
     if (index == base_.index) return base_.term;
+    // Nearly every lookup is for the last term.
+    if (!runs_.empty() && index >= runs_.back().index) return runs_.back().term;
     const auto after = std::upper_bound(runs_.begin(), runs_.end(), index,
                                         [](Index i, const Position& run) { return i < run.index; });
     CHECK(after != runs_.begin());
