@@ -3,12 +3,12 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <boost/unordered/unordered_flat_set.hpp>
 #include <limits>
 #include <map>
 #include <set>
 #include <tuple>
 #include <unordered_map>
-#include <unordered_set>
 #include <utility>
 
 #include "base/random.h"
@@ -163,7 +163,7 @@ class Search {
             return h.first;
         }
     };
-    std::unordered_set<std::pair<std::uint64_t, std::uint64_t>, SeenHash> seen_;
+    boost::unordered_flat_set<std::pair<std::uint64_t, std::uint64_t>, SeenHash> seen_;
     std::vector<Frame> path_;
     std::vector<std::size_t> longest_;
     std::uint64_t steps_ = 0;
