@@ -182,6 +182,7 @@ class Cluster {
     // What the judge knows.
     std::map<raft::Term, raft::NodeId> leaders_;
     FaultModel model_;
+    std::vector<const raft::Core*> judged_;  // of judge(), which would allocate it at every step
     bool is_beyond_model_ = false;  // once, a commit was exposed
     bool is_excusable_ = false;     // failure_
     std::map<std::uint64_t, std::int64_t> writes_;  // applied ones, and their revisions

@@ -8,7 +8,8 @@
 namespace sim {
 
 void Cluster::judge() {
-    std::vector<const raft::Core*> cores;
+    std::vector<const raft::Core*>& cores = judged_;
+    cores.clear();
     for (auto& [id, host] : hosts_) {
         if (!host->serves()) continue;
         const raft::Core& core = host->replica().core();
@@ -24,7 +25,7 @@ void Cluster::judge() {
         }
         cores.push_back(&core);
         if (!core.is_leader()) continue;
-        const auto [known, is_new] = leaders_.emplace(core.term(), id);
+        const auto [known, is_new] = leaders_.try_emplace(core.term(), id);
         if (known->second != id)
             fail_always(fmt::format("two leaders in term {}: {} and {}", core.term(), known->second, id));
         if (is_new) {

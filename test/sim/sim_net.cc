@@ -44,12 +44,15 @@ void SimNet::Endpoint::send(raft::Message message) {
         return;
     }
     if (net_.on_sent) net_.on_sent(message);
-    const std::string bytes = raft::encode_message(message);
     const bool doubled = random.below(100) < net_.doubled_;
     if (doubled) World::cover("messages doubled");
-    for (int i = 0; i < (doubled ? 2 : 1); ++i)
-        net_.world_.after(net_.transit(message, bytes.size()),
-                          [&net = net_, bytes, from = id_, to] { net.deliver(bytes, from, to); });
+    for (int i = 0; i < (doubled ? 2 : 1); ++i) {
+        std::string bytes = raft::encode_message(message);
+        const Micros transit = net_.transit(message, bytes.size());
+        net_.world_.after(transit, [&net = net_, bytes = std::move(bytes), from = id_, to]() mutable {
+            net.deliver(std::move(bytes), from, to);
+        });
+    }
 }
 
 raft::LinkState SimNet::Endpoint::link(raft::NodeId /*peer*/) const {

@@ -3,10 +3,12 @@
 // happens. Everything random in a run comes from its one generator, so a seed is a run.
 
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <string>
 #include <string_view>
 #include <utility>
+#include <vector>
 
 #include "base/function.h"
 #include "base/random.h"
@@ -22,18 +24,9 @@ class World {
     explicit World(std::uint64_t seed) : random(seed) {}
 
     Micros now() const { return now_; }
-    void after(Micros delay, base::UniqueFunction<void()> f) {
-        events_.emplace(std::pair{now_ + delay, ++made_}, std::move(f));
-    }
+    void after(Micros delay, base::UniqueFunction<void()> f);
     // Runs the next event; false when there is none.
-    bool step() {
-        if (events_.empty()) return false;
-        auto node = events_.extract(events_.begin());
-        now_ = node.key().first;
-        ++ran_;
-        node.mapped()();
-        return true;
-    }
+    bool step();
     std::uint64_t events_run() const { return ran_; }
 
     // Mixes what happened into the trace; with `verbose` also prints it.
@@ -43,15 +36,25 @@ class World {
     base::Random random;
     bool verbose = false;
     // How often each interesting thing happened, over all runs of the process.
-    static std::map<std::string, std::uint64_t>& coverage();
-    static void cover(const std::string& what, std::uint64_t n = 1) { coverage()[what] += n; }
+    using Coverage = std::map<std::string, std::uint64_t, std::less<>>;
+    static Coverage& coverage();
+    static void cover(std::string_view what, std::uint64_t n = 1);
 
   private:
+    struct Event {
+        Micros at = 0;
+        std::uint64_t number = 0;  // in the order of making
+        base::UniqueFunction<void()> run;
+        bool operator>(const Event& other) const {
+            return at != other.at ? at > other.at : number > other.number;
+        }
+    };
+
     Micros now_ = 0;
     std::uint64_t made_ = 0;
     std::uint64_t ran_ = 0;
     std::uint64_t hash_ = 0xcbf29ce484222325;
-    std::map<std::pair<Micros, std::uint64_t>, base::UniqueFunction<void()>> events_;
+    std::vector<Event> events_;  // a heap, with the next one in front
 };
 
 // Flips a bit of the first `used` bytes.
