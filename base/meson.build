@@ -27,7 +27,8 @@ if with_programs
   version_lib = static_library('version', include_directories: inc_root,
     sources: vcs_tag(command: [files('../tools/print_version'), meson.project_version()], input: 'version.cc.in', output: 'version.cc',
       fallback: '"@0@+0.unknown"'.format(meson.project_version())))
-  program_dep = []
+  # The sanitizers' tables need over a million relocations, which each start would apply.
+  program_dep = hot.length() == 0 ? [] : declare_dependency(link_args: '-no-pie')
   if is_static
     time_zones = custom_target(input: '/usr/share/zoneinfo/tzdata.zi', output: 'time_zones.cc', capture: true,
       command: [find_program('../tools/gen/time_zones.py'), '@INPUT@'])
