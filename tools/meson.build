@@ -1,5 +1,7 @@
 # tools: command lines and role wiring, one folder per binary.
 describe_lib = static_library('describe', 'describe.cc', 'usage.cc', override_options: small, dependencies: [base_dep, dep_cli])
+optimized_templates = hot.length() == 0 ? [] : static_library('optimized_templates', 'optimized_templates.cc',
+  override_options: ['optimization=2'], dependencies: dep_cli).extract_all_objects(recursive: false)
 
 sources = files(
   'coxswain/auto_tls.cc', 'coxswain/config.cc', 'coxswain/config_checks.cc', 'coxswain/flags.cc', 'coxswain/metric_settings.cc',
@@ -11,7 +13,7 @@ sources = files(
   'coxswain/host_role.cc', 'coxswain/role_listener.cc',
   'coxswain/simulate_command.cc', 'coxswain/store_role.cc', 'coxswain/forced_cluster.cc', 'coxswain/check_config.cc', 'coxswain/validate_objects.cc')
 coxswain_exe = executable('coxswain', joined ? run_command(join, sources, check: true).stdout().strip().split('\n') : sources,
-  install: true, link_with: [flags_lib, describe_lib, crash_lib],
+  install: true, objects: optimized_templates, link_with: [flags_lib, describe_lib, crash_lib],
   # Aligned, so that the code can be in huge pages (base/huge_pages.h).
   link_args: '-Wl,-z,max-page-size=0x200000',
   dependencies: [program_dep, dep_jemalloc, dep_cli, hosts_dep, kv_ports_dep, apiserver_dep, controllers_dep, hollow_nodes_dep, simulate_dep])
@@ -36,6 +38,6 @@ sources += files(
   'coxctl/output.cc', 'coxctl/responses.cc', 'coxctl/store_connection.cc', 'coxctl/stored_value.cc', 'coxctl/txn_command.cc',
   'coxctl/watch_command.cc', 'coxctl/doctor_command.cc', 'coxctl/completion.cc')
 coxctl_exe = executable('coxctl', joined ? run_command(join, sources, check: true).stdout().strip().split('\n') : sources,
-  install: true, link_with: [describe_lib, load_lib], override_options: small,
+  install: true, objects: optimized_templates, link_with: [describe_lib, load_lib], override_options: small,
   dependencies: [program_dep, dep_cli, host_commands_dep, scheduler_dep])
 alias_target('bin', coxswain_exe, coxctl_exe)
