@@ -26,7 +26,7 @@ RUFF = ROOT / ".cache/ruff/bin/ruff"
 CLANG_FORMAT = ROOT / ".cache/clang_format/clang_format/data/bin/clang-format"
 DPKG_STATUS = pathlib.Path("/var/lib/dpkg/status")
 CPP, PYTHON = (".cc", ".h"), (".py",)
-UNIT_LINES = 6000
+UNIT_LINES = 14000
 PASSED = ROOT / ".cache/lint"  # an empty file for each fingerprint that clang-tidy has passed
 LIBRARY_HEADERS = "base/pch/libraries_pch.h", "boost/asio.hpp", "boost/algorithm/string.hpp", "gtest/gtest.h"
 
@@ -64,16 +64,27 @@ def compiler_flags(build):
     return [f"-I{ROOT}", f"-isystem{build}", *warnings, "-DFMT_CONSTEVAL=", "-DSERVER_OPTIMIZATION=0", *flags]
 
 
+def group_of(source: join_sources.File) -> str:
+    """Only files of one group share a unit. Test programs have helper headers whose names clash with each other's."""
+    if source.name.parts[0] != "test":
+        return "product"
+    folders = {header.name.parent for header in source.headers} - {pathlib.Path("test/support")}
+    if not any(folder.parts[0] == "test" for folder in folders):
+        return "tests without helpers"
+    return str(source.name if source.name.stem.endswith("_target") else source.name.parent)
+
+
 def units_of(files):
-    """Source texts that together include all files, each with its .cc files. Headers take time, so they are few."""
+    """Source texts that together include all files, each with its .cc files.
+
+    They are few, because clang-tidy walks the whole precompiled header twice for each, which takes three seconds.
+    """
     sources = [join_sources.read(file) for file in files if file.suffix == ".cc"]
     included = {ROOT / header.name for source in sources for header in source.headers}
     headers = [file for file in files if file.suffix == ".h" and file not in included]
-    # Each test program has helpers of its own, under names that other programs use too.
     groups = collections.defaultdict(list)
     for source in sources:
-        program = source.name if source.name.stem.endswith("_target") else source.name.parent
-        groups[program if source.name.parts[0] == "test" else None].append(source)
+        groups[group_of(source)].append(source)
     for group in groups.values():
         for unit in join_sources.units_of(group, UNIT_LINES):
             yield "\n".join(join_sources.lines_of(unit)) + "\n", [ROOT / source.name for source in unit]
