@@ -9,6 +9,8 @@
 #include <string_view>
 #include <vector>
 
+// These instantiate what the programs instantiate anyway, and specialize nothing.
+// NOLINTBEGIN(bugprone-std-namespace-modification)
 template class std::allocator<char>;
 template class std::basic_string<char>;
 template std::string::basic_string(const char*, const std::allocator<char>&);
@@ -19,6 +21,7 @@ template struct std::less<std::string>;
 template struct std::less<std::string_view>;
 template class std::_Sp_counted_base<>;
 template class std::__shared_count<>;
+// NOLINTEND(bugprone-std-namespace-modification)
 
 namespace {
 
