@@ -77,7 +77,7 @@ class WorkerService {
             // A kubelet registers its Node only once.
             if (lacks_node_) repair("node", 60s, [this] { return supervisor_.stop("kubelet"); });
             step("reserve", 5s, [] { return keep_runtime_reserve(worker_file("reserve")); });
-            step("disk", 15s, [] { return check_volume_space(api::kLocalVolumes); });
+            step("disk", 15s, [this] { return check_volume_space(node_, api::kLocalVolumes); });
             if (!node_.is_null() && run(plan_kube_proxy(view_)))
                 step("services", 10s, [this] { return keep_service_rules(); });
             if (!node_.is_null()) step("ports", 5s, [this] { return report_ports(); });

@@ -78,20 +78,29 @@ base::Status serve_volumes(const json::value& node, const VolumeReader& read,
     return out;
 }
 
-base::Status check_volume_space(const std::string& directory) {
+base::Status check_volume_space(const boost::json::value& node, const std::string& directory) {
+    const bool has_pressure =
+        std::ranges::any_of(array_at(node, "/status/conditions"), [](auto& c) {
+            return string_at(c, "/type") == "DiskPressure" && string_at(c, "/status") == "True";
+        });
     std::error_code ec;
     const std::uint64_t free = std::filesystem::space(directory, ec).available >> 20;
-    if (ec || free >= kFullMiB) return {};
+    if (!has_pressure && (ec || free >= kFullMiB)) return {};
     std::pair<std::uint64_t, std::string> largest;
     for (const auto& volume : entries_of(directory))
         if (const auto usage = run_tool({"du", "-smx", volume}, 20))
             largest = std::max(
                 largest, {std::strtoull(usage->c_str(), nullptr, 10), volume.filename().string()});
-    if (largest.first <= free) return {};
-    return base::unavailable(fmt::format(
-        "The disk is full, and its largest volume is {0}, with {1} MiB. Delete files in "
-        "it, or the pods and the PVC that kubectl get pv {0} names.",
-        largest.second, largest.first));
+    if (largest.first > free)
+        return base::unavailable(fmt::format(
+            "The disk is {2}, and its largest volume is {0}, with {1} MiB. Delete files in it, or "
+            "the pods and the PVC that kubectl get pv {0} names.",
+            largest.second, largest.first,
+            has_pressure ? "so full that pods are evicted" : "full"));
+    if (!has_pressure) return {};
+    return base::unavailable(
+        "The Node has disk pressure, so it evicts pods and takes no new ones. Free space in "
+        "/var/lib. The kubelet resumes five minutes after that.");
 }
 
 base::Status keep_runtime_reserve(const std::string& path) {

@@ -18,9 +18,9 @@ using VolumeReader = std::function<base::Result<boost::json::value>(const std::s
 base::Status serve_volumes(const boost::json::value& node, const VolumeReader& read,
                            const std::string& directory, boost::json::object* annotations);
 
-// An error that names the largest volume, if the disk is full and the volumes hold more than is
-// free.
-base::Status check_volume_space(const std::string& directory);
+// An error if the Node, which may be null, has disk pressure: evicting a pod does not free its
+// volume. Then, or if the disk is full, it names a volume that holds more than is free.
+base::Status check_volume_space(const boost::json::value& node, const std::string& directory);
 
 // A runtime must write a file to record that a container has ended, so on a full disk no pod could
 // be deleted. This allocates the file `path` while there is space. Each call that finds no free

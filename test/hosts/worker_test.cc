@@ -157,6 +157,17 @@ TEST(Worker, OnlyItsPvDecidesAboutADirectory) {
     EXPECT_EQ(entries_of(*root + "/outside").size(), 1U);
 }
 
+TEST(Worker, DiskPressureIsReportedAlthoughTheDiskIsNotFull) {
+    const auto check = [](const char* status) {
+        const json::object condition{{"type", "DiskPressure"}, {"status", status}};
+        const json::object node{{"status", json::object{{"conditions", json::array{condition}}}}};
+        return check_volume_space(node, "/no/volumes");
+    };
+    EXPECT_TRUE(check("False"));
+    ASSERT_FALSE(check("True"));
+    EXPECT_TRUE(check("True").error().message.starts_with("The Node has disk pressure"));
+}
+
 TEST(Worker, PortForwardFramesMayBeSplitAnywhere) {
     using namespace std::string_literals;
     const std::string payload(255, 'x');

@@ -181,6 +181,7 @@ def a_volume_that_fills_the_disk_is_named_and_can_be_deleted() -> None:
     await_output(DOCTOR, f"its largest volume is {volume}")
     first.sh("kubectl delete pod/cp1 pvc/cp1 service/on-cp1 --ignore-not-found --wait=false")
     await_output(f"ls {STATE}/volumes/{volume}", "No such file")
+    await_output(DOCTOR, "The cluster is healthy")
     start_counter(first)
     await_traffic()
 
