@@ -19,7 +19,10 @@ bool is_registry_host(const std::string& text) {
     const auto is_allowed = [](unsigned char c) {
         return std::isalnum(c) != 0 || c == '.' || c == '-' || c == ':' || c == '[' || c == ']';
     };
-    return !text.empty() && text.size() < 256 && text[0] != '.' &&
+    const std::size_t colon = text.rfind(':');
+    const bool has_valid_port = colon == text.npos || text.ends_with(']') ||
+                                text.find_first_not_of("0123456789", colon + 1) == text.npos;
+    return !text.empty() && text.size() < 256 && text[0] != '.' && has_valid_port &&
            std::ranges::all_of(text, is_allowed);
 }
 

@@ -61,12 +61,17 @@ base::Status check_file_entry(const std::string& key, const std::vector<std::str
     return {};
 }
 
+// Its text is the user's objects, in which $FILES/ may belong to a script.
+bool is_manifest(const Spec& spec, const std::string& key) {
+    return ("," + spec_file(spec, "manifests") + ",").find("," + key + ",") != std::string::npos;
+}
+
 // The key of a file that is used but not defined, or "".
 std::string undefined_file(const Spec& spec) {
     for (const auto& [key, values] : spec)
         for (const std::string& text : values)
-            for (auto at = text.find(kSpecFiles); at != text.npos;
-                 at = text.find(kSpecFiles, at + 1)) {
+            for (auto at = is_manifest(spec, key) ? text.npos : text.find(kSpecFiles);
+                 at != text.npos; at = text.find(kSpecFiles, at + 1)) {
                 const auto end = text.find_first_not_of(kFileNameChars, at + kSpecFiles.size());
                 if (std::string file = text.substr(at, end - at); !spec.contains(file)) return file;
             }
@@ -249,7 +254,8 @@ base::Status install_spec_files(const Spec& spec, const std::string& directory) 
     for (const auto& [key, values] : files_of(spec)) {
         TRY_VOID(check_file_entry(key, values));
         const std::string path = files + key.substr(kSpecFiles.size());
-        const std::string content = boost::replace_all_copy(values[0], kSpecFiles, files);
+        std::string content = values[0];
+        if (!is_manifest(spec, key)) boost::replace_all(content, kSpecFiles, files);
         if (const auto present = base::read_file(path); present && *present == content) continue;
         TRY_VOID(base::make_directories(files, 0700));
         TRY_VOID(base::write_file_atomic(path, content, 0600));

@@ -23,6 +23,12 @@ std::string tls_lines(const Registries& registries, const std::string& host,
     return out + fmt::format("ca = {}\n", api::json_quote("../" + host + "/ca.crt"));
 }
 
+// Without it, containerd would append /v2 to a mirror's own path.
+const char* path_line(const std::string& url) {
+    const std::size_t slash = url.find('/', url.find("//") + 2);
+    return url.find_first_not_of('/', slash) == url.npos ? "" : "override_path = true\n";
+}
+
 }  // namespace
 
 std::map<std::string, std::string> registry_files(const Registries& registries) {
@@ -36,8 +42,8 @@ std::map<std::string, std::string> registry_files(const Registries& registries) 
         std::set<std::string> seen;
         for (const std::string& url : urls)
             if (seen.insert(url).second)
-                text += fmt::format("[host.{}]\ncapabilities = [\"pull\", \"resolve\"]\n{}",
-                                    api::json_quote(url),
+                text += fmt::format("[host.{}]\ncapabilities = [\"pull\", \"resolve\"]\n{}{}",
+                                    api::json_quote(url), path_line(url),
                                     tls_lines(registries, mirror_host(url), &out));
         out[registry + "/hosts.toml"] = text;
     }

@@ -48,8 +48,12 @@ base::Status complete_config(WorkerConfig* config) {
         return base::invalid_argument(
             fmt::format("{:?} is not a DNS name of at most {} characters; pass another --name",
                         config->name, kMaxName));
-    for (const std::string& label : config->labels)
+    std::set<std::string> labels;
+    for (const std::string& label : config->labels) {
         TRY_VOID(in_context(check_node_label(label), "--node-label"));
+        if (const auto [key, is_new] = labels.insert(label.substr(0, label.find('='))); !is_new)
+            return base::invalid_argument("--node-label: " + *key + " is given twice");
+    }
     std::set<std::string> taints;
     for (const std::string& text : config->taints) {
         TRY(const auto taint, in_context(parse_node_taint(text), "--node-taint"));

@@ -42,6 +42,18 @@ TEST(Spec, FilesCanNameEachOther) {
     EXPECT_FALSE(base::read_file(one));
 }
 
+TEST(Spec, AManifestKeepsItsText) {
+    const auto directory = *make_temporary_directory();
+    const std::string text = "cp $FILES/*.sql $FILES/b /data";
+    ASSERT_TRUE(base::write_file_atomic(*directory + "/spec",
+                                        "manifests: [$FILES/a, $FILES/b]\n$FILES/a: x"));
+    ASSERT_TRUE(base::write_file_atomic(*directory + "/b", text));
+    const auto spec = read_spec(*directory + "/spec");
+    ASSERT_TRUE(spec);
+    ASSERT_TRUE(install_spec_files(*spec, *directory));
+    EXPECT_EQ(*base::read_file(resolve_spec(*spec, {*directory, ""}).at("manifests").back()), text);
+}
+
 TEST(Spec, BadFilesAreRejected) {
     const auto directory = *make_temporary_directory();
     ASSERT_TRUE(base::write_file_atomic(*directory + "/binary", "\xff"));

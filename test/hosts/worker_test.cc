@@ -6,8 +6,10 @@
 
 #include "base/file.h"
 #include "hosts/keys/serving_certificate.h"
+#include "hosts/objects/registries.h"
 #include "hosts/system/temporary_directory.h"
 #include "hosts/worker/pod_tunnel.h"
+#include "hosts/worker/programs.h"
 #include "hosts/worker/service.h"
 #include "hosts/worker/volumes.h"
 
@@ -166,6 +168,19 @@ TEST(Worker, DiskPressureIsReportedAlthoughTheDiskIsNotFull) {
     EXPECT_TRUE(check("False"));
     ASSERT_FALSE(check("True"));
     EXPECT_TRUE(check("True").error().message.starts_with("The Node has disk pressure"));
+}
+
+TEST(Worker, AMirrorKeepsItsPath) {
+    for (const auto& [url, overrides] :
+         {std::pair{"https://a:5000", false}, std::pair{"https://[::1]/", false},
+          std::pair{"http://a/v2/hub", true}}) {
+        Registries registries;
+        registries.mirrors["docker.io"] = {url};
+        EXPECT_TRUE(registries.check()) << url;
+        const std::string text = registry_files(registries).at("docker.io/hosts.toml");
+        EXPECT_EQ(text.find("override_path = true") != text.npos, overrides) << url;
+    }
+    EXPECT_EQ(mirror_host("https://a:abc"), "");
 }
 
 TEST(Worker, PortForwardFramesMayBeSplitAnywhere) {

@@ -224,6 +224,7 @@ def a_member_that_is_no_worker_reaches_webhooks() -> None:
     line = join_line(output, "--worker-only")
     contains(refused(first, *line, "--node-label=node-role.kubernetes.io/a="), "--node-label: a node may not")
     contains(refused(first, *line, "--node-taint=a=b"), "--node-taint: expected KEY[=VALUE]:EFFECT")
+    contains(refused(first, *line, "--node-label=a=b", "--node-label=a=c"), "--node-label: a is given twice")
     joined = first.coxctl(*line, "--node-label=disk=ssd", "--node-taint=slow=true:PreferNoSchedule", errors=True)
     contains(joined, "without systemd, nothing starts")
     equal(second.field(".metadata.labels.disk", "node/a"), "ssd")
