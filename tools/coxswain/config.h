@@ -44,9 +44,9 @@ base::Result<Times> snapshot_times(const StoreConfig& config);
 // It reads the manifest. InvalidArgument names the flag.
 base::Result<base::MetricFilter> metric_filter(const Config& config);
 
-// Certificates for a member alone that was given none (--auto-tls): an authority of its own and
-// what that signed, in `auto-tls` of the data directory. Made at the first start, and anew when
-// they end within a month; the authority stays.
+// With --auto-tls, a single member without certificates creates a CA and its certificates at its
+// first start, in `auto-tls` of the data directory. It renews those that expire within a month,
+// and keeps the CA.
 
 // Has the configuration name them, and lets clients in without a certificate, as etcd does.
 // InvalidArgument where there are other members, or other certificates.
