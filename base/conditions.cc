@@ -59,9 +59,7 @@ constexpr ConditionRule kConditionRules[] = {
      "Free some space there, and look for disk errors with dmesg.", seconds(0), kUntilSuccess},
     {ConditionType::kDerivedObjects, "derived-objects",
      "cannot update the objects that derive from the specification",
-     "Correct the manifest, if the error names one. Check that no admission webhook or policy "
-     "rejects them.",
-     minutes(1), minutes(2)},
+     "Check that no admission webhook or policy rejects them.", minutes(1), minutes(2)},
     {ConditionType::kHostFiles, "host-files", "cannot renew its certificates and keys",
      "Make its host directory writable, and check that it has the cluster's cluster.key.",
      seconds(1), minutes(2)},
@@ -69,6 +67,10 @@ constexpr ConditionRule kConditionRules[] = {
      "List that resource with kubectl get -A, which prints the cause.", seconds(30), seconds(30)},
     {ConditionType::kKmsPlugin, "kms-plugin", "cannot use a KMS plugin",
      "Start that plugin, or repair its connection to the KMS.", seconds(2), minutes(1), true},
+    // An object may need a few attempts, until its Namespace or its CRD exists.
+    {ConditionType::kManifests, "manifests", "cannot apply the manifests of the specification",
+     "Correct that object in the output of coxctl config get, and pass it to coxctl config apply.",
+     seconds(10), minutes(2)},
     {ConditionType::kMemory, "memory", "has stored objects that approach its memory limit",
      "Delete objects, or raise memory-limit.", seconds(0), minutes(1)},
     {ConditionType::kNamespace, "namespace", "cannot finish deleting a namespace",
@@ -138,7 +140,12 @@ void drop_expired_runs(ConditionTable* table, std::size_t type, SteadyTime now) 
 }
 
 std::string condition_text(std::string_view text) {
-    std::string out = without_url_paths(std::string(text.substr(0, kMaxConditionTextBytes)));
+    constexpr std::string_view kGap = "...";
+    std::string out = without_url_paths(std::string(text));
+    // An error begins with what failed, and ends with the cause.
+    if (out.size() > kMaxConditionTextBytes)
+        out.replace(kMaxConditionTextBytes / 2, out.size() - kMaxConditionTextBytes + kGap.size(),
+                    kGap);
     std::ranges::replace_if(
         out, [](unsigned char c) { return c < ' ' || c > '~'; }, '?');
     return out;

@@ -36,6 +36,7 @@ enum class ConditionType : std::uint8_t {
     kHostFiles,
     kInformer,
     kKmsPlugin,
+    kManifests,
     kMemory,
     kNamespace,
     kNodePorts,

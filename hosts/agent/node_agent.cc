@@ -207,10 +207,11 @@ class Agent final : public NodeAgent {
                 const auto derived = reconcile_derived_objects(node_.host);
                 base::report_attempt(base::ConditionType::kDerivedObjects, "", derived);
                 const auto applied = apply_spec_manifests(node_.host);
-                base::report_attempt(base::ConditionType::kDerivedObjects, "manifests", applied);
+                base::report_attempt(base::ConditionType::kManifests, "", applied);
                 const auto& done = derived ? applied : derived;
                 if (!done && ++failures_ == kQuickAttempts)
-                    LOG_WARN("config", "cannot update the derived objects: {}",
+                    LOG_WARN("config", "cannot {}: {}",
+                             derived ? "apply the manifests" : "update the derived objects",
                              done.error().message);
                 if (done || failures_ >= kQuickAttempts) reconciled_ = now;
                 is_reconciling_ = false;

@@ -21,27 +21,53 @@ struct SpecObject {
     json::value json;
 };
 
+// As for kubectl, whatever has `items` is a list.
+base::Status collect_objects(json::value value, std::vector<json::value>* out) {
+    json::value* items = value.is_object() ? value.get_object().if_contains("items") : nullptr;
+    if (items == nullptr) {
+        out->push_back(std::move(value));
+        return {};
+    }
+    if (items->is_null()) return {};
+    if (!items->is_array()) return base::invalid_argument("items: expected a list of objects");
+    const std::string kind = string_at(value, "/kind");
+    for (json::value& item : items->get_array()) {
+        // The items of a PodList need not repeat their type.
+        if (auto* fields = item.if_object(); fields != nullptr && !fields->contains("kind")) {
+            fields->emplace("kind", kind.substr(0, kind.rfind("List")));
+            fields->emplace("apiVersion", string_at(value, "/apiVersion"));
+        }
+        TRY_VOID(collect_objects(std::move(item), out));
+    }
+    return {};
+}
+
 base::Result<std::vector<json::value>> objects_in_file(const Config& config,
                                                        const std::string& path) {
     TRY(const std::string text, read_spec_file(config, path));
-    TRY(const auto documents, api::parse_yaml_documents(text));
+    TRY(auto documents, api::parse_yaml_documents(text));
     std::vector<json::value> out;
-    for (const json::value& document : documents) {
-        if (string_at(document, "/kind") == "List")
-            std::ranges::copy(array_at(document, "/items"), std::back_inserter(out));
-        else if (!document.is_null())
-            out.push_back(document);
-    }
+    for (json::value& document : documents)
+        if (!document.is_null()) TRY_VOID(collect_objects(std::move(document), &out));
     return out;
+}
+
+// What the API server stores once, whichever version of its group a manifest uses.
+std::string identity_of(const json::value& object) {
+    const std::string version = string_at(object, "/apiVersion");
+    const std::string space = string_at(object, "/metadata/namespace");
+    return fmt::format("{} {} {} {}", version.substr(0, version.find('/') + 1),
+                       string_at(object, "/kind"), space.empty() ? "default" : space,
+                       string_at(object, "/metadata/name"));
 }
 
 base::Result<std::vector<SpecObject>> read_spec_objects(const Config& config) {
     std::vector<SpecObject> out;
     std::set<std::string> seen;
     for (const std::string& path : config.workers.manifests) {
-        const std::string file = "manifests: " + std::filesystem::path(path).filename().string();
-        TRY(const auto objects, in_context(objects_in_file(config, path), file));
-        for (int number = 1; const json::value& object : objects) {
+        const std::string file = std::filesystem::path(path).filename().string();
+        TRY(auto objects, in_context(objects_in_file(config, path), file));
+        for (int number = 1; json::value & object : objects) {
             for (const std::string_view field : {"/apiVersion", "/kind", "/metadata/name"})
                 if (string_at(object, field).empty())
                     return base::invalid_argument(fmt::format("{}: object {} has no {}", file,
@@ -49,13 +75,13 @@ base::Result<std::vector<SpecObject>> read_spec_objects(const Config& config) {
                                                               field.substr(field.rfind('/') + 1)));
             const std::string name =
                 string_at(object, "/kind") + " " + string_at(object, "/metadata/name");
-            const std::string space = string_at(object, "/metadata/namespace");
             // Two versions of one object would replace each other without end.
-            if (!seen.insert(fmt::format("{} {} {}", string_at(object, "/apiVersion"), name,
-                                         space.empty() ? "default" : space))
-                     .second)
+            if (!seen.insert(identity_of(object)).second)
                 return base::invalid_argument(fmt::format("{}: {} occurs twice", file, name));
-            out.push_back({fmt::format("{}: {}", file, name), object});
+            // The output of kubectl get has these, and server-side apply would fail on them.
+            for (const std::string_view field : {"resourceVersion", "uid", "managedFields"})
+                object.at("metadata").as_object().erase(field);
+            out.push_back({fmt::format("{}: {}", file, name), std::move(object)});
             ++number;
         }
     }
@@ -87,7 +113,7 @@ base::Result<std::string> read_spec_file(const Config& config, const std::string
 }
 
 base::Status check_spec_manifests(const Config& config) {
-    TRY_VOID(read_spec_objects(config));
+    TRY_VOID(in_context(read_spec_objects(config), "manifests"));
     return {};
 }
 
@@ -97,13 +123,16 @@ base::Status apply_spec_manifests(const MasterHost& host) {
     TRY(const Config config, host.config());
     TRY(const auto objects, read_spec_objects(config));
     std::map<std::string, json::value> discovery;
-    base::Status out;
+    std::vector<base::Error> errors;
     for (const SpecObject& object : objects) {
         if (base::g_is_exiting) break;
         const base::Status done = apply_spec_object(api, object.json, &discovery);
-        if (!done && out) out = done.error().with_context(object.origin);
+        if (!done) errors.push_back(done.error().with_context(object.origin));
     }
-    return out;
+    if (errors.empty()) return {};
+    if (errors.size() == 1) return errors[0];
+    return base::Error{errors[0].code, fmt::format("{} objects failed, first {}", errors.size(),
+                                                   errors[0].message)};
 }
 
 base::Result<std::string> find_collection(const ApiEndpoint& api, const json::value& object,

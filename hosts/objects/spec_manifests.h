@@ -15,8 +15,8 @@ base::Result<std::string> read_spec_file(const Config& config, const std::string
 base::Status check_spec_manifests(const Config& config);
 
 // With server-side apply, which overrules other managers. It tries all objects, and returns the
-// first error, so an object that precedes its Namespace or its CRD needs another call. It deletes
-// nothing.
+// first error with the number of failures, so an object that precedes its Namespace or its CRD
+// needs another call. It deletes nothing.
 base::Status apply_spec_manifests(const MasterHost& host);
 
 // The path of the collection for `object`, by default in the namespace default. Empty if the API

@@ -65,6 +65,14 @@ TEST_F(Conditions, OfOneTypeCannotCrowdOutTheOthers) {
     EXPECT_EQ(standing_conditions().size(), kMaxConditionsOfType);
 }
 
+TEST_F(Conditions, KeepBothEndsOfALongError) {
+    const std::string filler(400, 'x');
+    report_failure(ConditionType::kPort, "", "what " + filler + " https://a/" + filler + " why");
+    const std::string error = standing_conditions().at(0).error;
+    EXPECT_TRUE(error.starts_with("what x") && error.ends_with("x https://a why")) << error;
+    EXPECT_NE(error.find("x...x"), error.npos);
+}
+
 TEST_F(Conditions, HaveNoUrlPathsAndNoControlCharacters) {
     report_failure(ConditionType::kPort, "", "Post \"https://a:1/secret?x\": \x1b[2J\n\xff");
     EXPECT_EQ(standing_conditions().at(0).error, "Post \"https://a:1\": ?[2J??");

@@ -245,6 +245,47 @@ def a_full_quota_can_be_raised_and_workers_follow_a_new_address() -> None:
     node.is_healthy()
 
 
+def manifests_are_applied_and_doctor_names_rejected_objects() -> None:
+    node, file = LoopbackHost("m", 17), ROOT / "cluster.yaml"
+    good = "{apiVersion: v1, kind: ConfigMap, metadata: {name: c, namespace: shop}, data: {a: $FILES/b}}"
+    space = "{apiVersion: v1, kind: Namespace, metadata: {name: shop}}"
+    typo = "{apiVersion: v1, kind: ConfigMap, metadata: {name: typo}, date: {}}"
+    unknown = "{apiVersion: v1, kind: Widget, metadata: {name: w}}"
+    (ROOT / "shop.yaml").write_text("\n---\n".join([typo, good, space, unknown]))
+    file.write_text("manifests: [$FILES/shop.yaml]\n")
+    start([node], "--config", file)
+    node.names(condition="2 objects failed, first shop.yaml: ConfigMap typo: ")
+    equal(node.kubectl("get", "-n=shop", "configmap/c", "-o=jsonpath={.data.a}"), "$FILES/b")
+    file.write_text(node.coxctl("config", "get").replace("date: {}", "data: {}").replace("Widget", "Secret"))
+    node.coxctl("config", "apply", file)
+    eventually("both exist", lambda: node.kubectl("get", "configmap/typo", "secret/w"), pause=0.5)
+    node.is_healthy()
+
+
+def manifests_are_read_as_kubectl_reads_them() -> None:
+    node, file = LoopbackHost("k", 18), ROOT / "cluster.yaml"
+    start([node])
+
+    def with_manifest(*documents: str) -> pathlib.Path:
+        (ROOT / "next.yaml").write_text("\n---\n".join(documents))
+        file.write_text(node.coxctl("config", "get") + "manifests: [$FILES/next.yaml]\n")
+        return file
+
+    scaler = "{{apiVersion: autoscaling/{}, kind: HorizontalPodAutoscaler, metadata: {{name: h}}}}".format
+    for documents, reason in (
+        ([scaler("v1"), scaler("v2")], "HorizontalPodAutoscaler h occurs twice"),
+        (["{apiVersion: v1, kind: List, item: []}"], "object 1 has no name"),
+        (["{apiVersion: v1, kind: List, items: {a: b}}"], "items: expected a list"),
+    ):
+        node.fails("config", "apply", with_manifest(*documents), reason=f"next.yaml: {reason}")
+    node.kubectl("create", "configmap", "saved")
+    saved = node.kubectl("get", "configmap/saved", "-o=yaml", "--show-managed-fields")
+    node.kubectl("delete", "configmap/saved")
+    typed = "{apiVersion: v1, kind: SecretList, items: [{metadata: {name: typed}}]}"
+    node.coxctl("config", "apply", with_manifest(saved, typed))
+    eventually("both exist", lambda: node.kubectl("get", "configmap/saved", "secret/typed"), pause=0.5)
+
+
 def encryption_rolls_out_in_steps_that_can_be_undone() -> None:
     base = a.coxctl("config", "get")
     plain, key = {"identity": {}}, {"aescbc": {"keys": [{"name": "k", "secret": "A" * 32}]}}
@@ -287,5 +328,7 @@ main(
         *(LONG if "--long" in sys.argv else []),
         joining_and_restored_nodes_inherit_it,
         a_full_quota_can_be_raised_and_workers_follow_a_new_address,
+        manifests_are_applied_and_doctor_names_rejected_objects,
+        manifests_are_read_as_kubectl_reads_them,
     ]
 )
