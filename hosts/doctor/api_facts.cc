@@ -181,10 +181,10 @@ TextByName ApiProber::kubelet_errors(std::vector<std::string> nodes) const {
     constexpr std::size_t kSample = 3;
     nodes.resize(std::min(nodes.size(), kSample));
     TextByName out;
-    for (const std::string& node : nodes) {
+    for (auto unchecked = std::ssize(nodes); const std::string& node : nodes) {
         const auto response =
             http_call(server.url + "/api/v1/nodes/" + net::percent_encode(node) + "/proxy/healthz",
-                      server.tls, time_left() / 3);
+                      server.tls, time_left() / unchecked--);
         if (!response)
             out[node] = response.error().message;
         else if (response->status != 200)

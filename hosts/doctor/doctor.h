@@ -15,7 +15,7 @@ struct DoctorOptions {
     base::Millis timeout{5000};
     // Only what each member knows about itself. That scans no data, and writes nothing.
     bool is_quick = false;
-    bool allows_for_latency = false;  // extends `timeout` by 20 linearizable reads
+    bool allows_for_latency = false;  // extends `timeout` by 100 linearizable reads, up to 55 s
 };
 
 // Needs no quorum. Blocks for about `options.timeout` at most.

@@ -162,12 +162,14 @@ class Gatherer {
         return http_get(url + "/readyz/linearizable_read", host_.tls().client(), timeout);
     }
 
-    // A cluster that is down gets no more time for the checks.
+    // All checks together take the CPU time of about 50 reads, and on one core they cannot overlap.
+    // A cluster that is down gets no more time for them.
     void allow_for_latency() {
+        constexpr std::chrono::nanoseconds kMost = std::chrono::seconds(55);
         const auto began = std::chrono::steady_clock::now();
         const auto read = read_with_quorum(host_.client_url(), base::Millis(1500));
         const auto took = std::chrono::steady_clock::now() - began;
-        prober_.deadline += read ? 20 * took : took;
+        prober_.deadline += read ? std::min<std::chrono::nanoseconds>(100 * took, kMost) : took;
     }
 
     void look_at_members() {

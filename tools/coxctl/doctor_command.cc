@@ -96,7 +96,9 @@ void add_doctor_command(CLI::App& app) {
         "errors, 2 if there are only warnings, and 3 if a check did not finish.",
         [] { return run_doctor(given); });
     add_cluster_option(doctor);
-    add_timeout_option(doctor, &given.options.timeout, "Time for all checks together.")
+    add_timeout_option(doctor, &given.options.timeout,
+                       "Time for all checks together. On a slow control-plane node, the default "
+                       "grows to at most 60s.")
         ->each([](const std::string&) { given.options.allows_for_latency = false; });
     doctor->add_option("--bundle", given.bundle,
                        "Also write a support archive (.tar.gz) without secrets to this path.");

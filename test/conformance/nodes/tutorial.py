@@ -17,7 +17,6 @@ from harness.namespaces import DISKS, OWN, isolate
 PAGE = page("tutorial.md")
 (INSTALL,) = re.findall(r"^```sh\n(.*?)\n```", PAGE.path.read_text(), re.M | re.S)
 PATIENCE_S = 600
-DOCTOR = "coxctl doctor --timeout 60s"  # emulated guests are slow
 # Each start adds a line to its page. NAME is its Node's.
 COUNTER = f"""
 apiVersion: v1
@@ -76,7 +75,7 @@ def await_traffic() -> None:
     for client, server in (first, second), (second, first):
         get = f"kubectl exec {client.name} -- timeout 5 wget -qO- on-{server.name}"
         await_output(get, f"{server.name} started")
-    await_output(DOCTOR, "The cluster is healthy")
+    await_output("coxctl doctor", "The cluster is healthy")
 
 
 def leftovers(guest: Guest) -> list[str]:
@@ -178,10 +177,10 @@ def pods_work_beside_docker_and_a_resolver() -> None:
 def a_volume_that_fills_the_disk_is_named_and_can_be_deleted() -> None:
     volume = first.sh("kubectl get pvc cp1 -o jsonpath={.spec.volumeName}")
     first.run("kubectl exec cp1 -- sh -c 'cat /dev/zero >/data/big'")
-    await_output(DOCTOR, f"its largest volume is {volume}")
+    await_output("coxctl doctor", f"its largest volume is {volume}")
     first.sh("kubectl delete pod/cp1 pvc/cp1 service/on-cp1 --ignore-not-found --wait=false")
     await_output(f"ls {STATE}/volumes/{volume}", "No such file")
-    await_output(DOCTOR, "The cluster is healthy")
+    await_output("coxctl doctor", "The cluster is healthy")
     start_counter(first)
     await_traffic()
 
