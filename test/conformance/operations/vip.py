@@ -122,20 +122,24 @@ def the_service_follows_an_upgrade() -> None:
 
 
 def a_lost_reload_is_repeated() -> None:
-    holder = next(node for node in nodes if node.has_address())
-    files = holder.dir / "state/vip"
-    holder.run("sh", "-c", f"kill -KILL $(cat {files}/pid)")
-    config = (files / "haproxy/config").read_text()
-    (files / "haproxy/config").write_text(re.sub(".*(server m3|/digest).*\n", "", config))
+    # On all nodes, because a reload on busy cores can move the VIP.
+    configs = {}
+    for node in nodes:
+        node.run("sh", "-c", f"kill -KILL $(cat {node.dir}/state/vip/pid)")
+        file = node.dir / "state/vip/haproxy/config"
+        configs[file] = file.read_text()
+        file.write_text(re.sub(".*(server m3|/digest).*\n", "", configs[file]))
 
     def reload() -> bool:
-        # This signal can be lost too.
-        holder.run("sh", "-c", f"kill -USR2 $(cat {files}/haproxy/pid)")
+        for holder in filter(Master.has_address, nodes):  # this signal can be lost too
+            holder.run("sh", "-c", f"kill -USR2 $(cat {holder.dir}/state/vip/haproxy/pid)")
         return contains(a.coxctl("doctor", "--timeout=20s", check=False)[1], "no connections to m3") is None
 
     eventually("HAProxy lacks m3", reload, 90)
-    (files / "haproxy/config").write_text(config)
-    holder.start_again()
+    for file, config in configs.items():
+        file.write_text(config)
+    for node in nodes:
+        node.start_again()
     served_by(a, b, c)
 
 
