@@ -112,6 +112,9 @@ if get_option('fuzz')
     '-fsanitize-ignorelist=' + test_dir / 'unsanitized.txt', language: 'cpp')
 endif
 
+# For the code behind the API fuzzer. Its input is the decisions of a grammar, so the operands of comparisons do not help it.
+untraced = get_option('fuzz') ? ['-fno-sanitize-coverage=trace-cmp'] : []
+
 if get_option('planted_bugs')
   add_project_arguments('-DCOXSWAIN_PLANTED_BUGS', language: 'cpp')
 endif

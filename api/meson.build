@@ -11,7 +11,7 @@ sources = files(
   'codec/projection.cc', 'codec/raw_json.cc', 'codec/scan.cc', 'beta_json.cc', 'url.cc')
 api_lib = static_library('api', joined ? run_command(join, sources, check: true).stdout().strip().split('\n') : sources,
   'codec/json_equal.cc',
-  cpp_pch: 'pch/objects_pch.h',
+  cpp_pch: 'pch/objects_pch.h', cpp_args: untraced,
   dependencies: [base_dep, api_proto_dep, dep_json, dep_libyaml])
 json_equal_args = []
 foreach type : ['5value', '5array', '6object']

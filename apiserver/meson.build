@@ -43,7 +43,7 @@ sources += files(
   'config/reload_metrics.cc', 'admission/static_manifests.cc', 'auth/external_signer.cc', 'tracing/tracer.cc')
 apiserver_lib = static_library('apiserver', joined ? run_command(join, sources, check: true).stdout().strip().split('\n') : sources,
   audit_policy[1], config_files[1], encryption_messages[1], signer_messages[1], otlp_messages[1],
-  cpp_pch: 'pch/apiserver_pch.h',
+  cpp_pch: 'pch/apiserver_pch.h', cpp_args: untraced,
   link_with: [audit_proto_lib, config_proto_lib, encryption_proto_lib, signer_proto_lib, otlp_proto_lib, secretbox_lib],
   dependencies: [kinds_dep, client_dep, kv_core_dep, net_dep, base_dep, dep_absl_btree])
 apiserver_dep = declare_dependency(link_with: apiserver_lib, dependencies: [kinds_dep, client_dep, kv_core_dep, net_dep, base_dep, dep_absl_btree])

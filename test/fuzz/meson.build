@@ -28,5 +28,5 @@ if get_option('fuzz')
   # Its own oracle bounds memory and CPU time. The server lives on, so a leak check after each input would only take time.
   # With this much code, the entropic schedule would take more time than the requests.
   test('fuzz_api', api_fuzzer, suite: 'fuzz', timeout: 600, priority: 1,
-    args: ['-error_exitcode=1', '-seed=1', '-max_total_time=60', '-entropic=0', '-reduce_inputs=0', '-timeout=300', '-detect_leaks=0', meson.project_build_root() / 'corpus' / 'api'])
+    args: ['-error_exitcode=1', '-seed=1', '-runs=2700', '-max_total_time=60', '-entropic=0', '-reduce_inputs=0', '-timeout=300', '-detect_leaks=0', meson.project_build_root() / 'corpus' / 'api'])
 endif
