@@ -406,6 +406,16 @@ base::Result<json::value> parse_yaml(std::string_view text, JsonProblems* duplic
 
 base::Result<std::vector<json::value>> parse_yaml_documents(std::string_view text) {
     Budget budget = budget_of_file(text);
+    // kubectl splits a file before it parses it, so each document may begin with a byte order mark.
+    constexpr std::string_view kMark = "\n\uFEFF";
+    std::string kept;
+    std::size_t from = 0;
+    for (auto at = text.find(kMark); at != text.npos; at = text.find(kMark, at + 1)) {
+        if (!text.substr(text.substr(0, at).rfind('\n') + 1).starts_with("---")) continue;
+        kept += text.substr(from, at + 1 - from);
+        from = at + kMark.size();
+    }
+    if (from != 0) text = kept.append(text.substr(from));
     return parse(text, false, nullptr, &budget);
 }
 

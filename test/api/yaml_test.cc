@@ -106,6 +106,14 @@ TEST(Yaml, ManyDocuments) {
     EXPECT_EQ(api::json_text(api::parse_yaml("a: 1\n---\nb: 2\n").value()), R"({"a":1})");
 }
 
+TEST(Yaml, EachDocumentMayBeginWithAByteOrderMark) {
+    const auto all = api::parse_yaml_documents(
+        "\uFEFFa: 1\r\n---\r\n\uFEFFb: 2\nc: 3\n--- # d\n\uFEFFe: \"\n\uFEFF\"\nf: 4\n");
+    ASSERT_TRUE(all.has_value()) << all.error().message;
+    EXPECT_EQ(api::json_text(boost::json::array(all->begin(), all->end())),
+              "[{\"a\":1},{\"b\":2,\"c\":3},{\"e\":\" \uFEFF\",\"f\":4}]");
+}
+
 TEST(Yaml, RefusesWhatIsNone) {
     for (const char* text :
          {"a: b: c", "{", "[1, 2", "a: *unknown", "a:\n\t- b", "? [a]\n: b", "a: .inf",
