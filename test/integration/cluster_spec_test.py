@@ -285,6 +285,15 @@ def manifests_are_read_as_kubectl_reads_them() -> None:
     node.coxctl("config", "apply", with_manifest(saved, typed))
     eventually("both exist", lambda: node.kubectl("get", "configmap/saved", "secret/typed"), pause=0.5)
 
+    printed = node.coxctl("config", "get")
+    file.write_text(printed)
+    equal("warning" in node.coxctl("config", "diff", file, check=False)[1], False)
+    (ROOT / "next.yaml").write_text("{apiVersion: v1, kind: Secret, metadata: {name: edited}}")
+    contains(node.coxctl("config", "apply", file, check=False)[1], f"warning: {ROOT}/next.yaml is not used")
+    file.write_text(printed[: printed.index("\n$FILES/next.yaml: ")])
+    node.coxctl("config", "apply", file)
+    eventually("the cure works", lambda: node.kubectl("get", "secret/edited"), pause=0.5)
+
 
 def encryption_rolls_out_in_steps_that_can_be_undone() -> None:
     base = a.coxctl("config", "get")
