@@ -404,7 +404,7 @@ base::Result<json::value> parse_yaml(std::string_view text, JsonProblems* duplic
     return all.empty() ? json::value() : std::move(all[0]);
 }
 
-base::Result<std::vector<json::value>> parse_yaml_documents(std::string_view text) {
+base::Result<std::vector<json::value>> parse_yaml_documents(std::string_view text, JsonProblems* duplicates) {
     Budget budget = budget_of_file(text);
     // kubectl splits a file before it parses it, so each document may begin with a byte order mark.
     constexpr std::string_view kMark = "\n\uFEFF";
@@ -416,7 +416,7 @@ base::Result<std::vector<json::value>> parse_yaml_documents(std::string_view tex
         from = at + kMark.size();
     }
     if (from != 0) text = kept.append(text.substr(from));
-    return parse(text, false, nullptr, &budget);
+    return parse(text, false, duplicates, &budget);
 }
 
 base::Status read_settings(std::string_view text, const TypeMeta& type,

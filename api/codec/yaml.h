@@ -19,8 +19,9 @@ namespace api {
 // (`line 2: key "a" already set in map`), and the last one counts.
 base::Result<boost::json::value> parse_yaml(std::string_view text,
                                             JsonProblems* duplicates = nullptr);
-// All documents, the empty ones left out.
-base::Result<std::vector<boost::json::value>> parse_yaml_documents(std::string_view text);
+// All documents of a file, the empty ones left out.
+base::Result<std::vector<boost::json::value>> parse_yaml_documents(
+    std::string_view text, JsonProblems* duplicates = nullptr);
 
 // A configuration file of this type. Unknown and duplicate fields are errors.
 base::Status read_settings(std::string_view text, const TypeMeta& type,

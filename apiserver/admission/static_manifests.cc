@@ -85,21 +85,12 @@ class ManifestParser {
   private:
     static constexpr const char* kVersion = "admissionregistration.k8s.io/v1";
 
-    // parse_yaml_documents() would not report a repeated key, which can drop a list of rules.
     base::Status add_file(std::string_view text) {
-        while (!text.empty()) {
-            const std::size_t end = std::min(text.find("\n---"), text.size() - 1) + 1;
-            api::JsonProblems repeated;
-            TRY(const auto document, api::parse_yaml(text.substr(0, end), &repeated));
-            if (!repeated.empty())
-                return base::invalid_argument(api::strict_decoding_error(repeated));
-            // parse_yaml() stops after the first document.
-            TRY(const auto all, api::parse_yaml_documents(text.substr(0, end)));
-            if (all.size() > 1)
-                return base::invalid_argument("separate the objects with a line ---");
-            if (!document.is_null()) TRY_VOID(add_document(document));
-            text.remove_prefix(end);
-        }
+        api::JsonProblems repeated;  // A repeated key can drop a list of rules.
+        TRY(const auto documents, api::parse_yaml_documents(text, &repeated));
+        if (!repeated.empty()) return base::invalid_argument(api::strict_decoding_error(repeated));
+        for (const auto& document : documents)
+            TRY_VOID(add_document(document));
         return {};
     }
 

@@ -209,9 +209,11 @@ def metrics_are_filtered_and_count_impersonations():
 
 
 def errors_name_the_setting():
+    block = "".join(f"{key}: {json.dumps(value)}\n" for key, value in policy("a").items())
     for text, plugin, *documents in (
         ("must end with", POLICY, policy("a") | named("a")),
         ("another manifest", POLICY, policy("a"), policy("a")),
+        ("another manifest", POLICY, policy("a"), "\ufeff" + block),
         ("spec.policyName", POLICY, BINDING),
         ("spec.paramKind", POLICY, policy("a", paramKind={})),
         ("spec.validations[0].expression", POLICY, policy("'")),
