@@ -266,20 +266,6 @@ class Rollout final : public RollingChange {
     RolloutRecord replaced_;
 };
 
-// The text that coxctl config get prints hides the file from which it came, and any edit of that.
-void warn_of_unused_files(const std::string& path, const Spec& spec) {
-    for (const auto& [key, values] : spec) {
-        if (!key.starts_with(kSpecFiles)) continue;
-        const auto beside =
-            std::filesystem::path(path).replace_filename(key.substr(kSpecFiles.size()));
-        if (std::error_code ec; !std::filesystem::is_regular_file(beside, ec)) continue;
-        if (const auto text = base::read_file(beside); text && *text != values.front())
-            say("warning: {} is not used, because {} has another text under {}. To use the file, "
-                "delete that entry",
-                beside.string(), path, key);
-    }
-}
-
 // Once, because it may be a pipe.
 base::Result<RolloutOptions> with_file_read(RolloutOptions options) {
     if (options.file.empty()) return options;

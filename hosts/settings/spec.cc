@@ -16,6 +16,7 @@
 #include "hosts/settings/config_reader.h"
 #include "hosts/settings/settings.h"
 #include "hosts/system/aliases.h"
+#include "hosts/system/progress.h"
 
 namespace tools {
 
@@ -150,6 +151,23 @@ base::Result<Spec> read_overrides(const std::string& directory) {
                 fmt::format("{}: {} belongs in {}", path, key,
                             is_per_host(key) ? "config.yaml" : "the cluster specification"));
     return out;
+}
+
+void warn_of_unused_files(const std::string& path, const Spec& spec) {
+    // A YAML block keeps neither the kind of its line ends nor their number at its end.
+    const auto lines = [](std::string text) {
+        std::erase(text, '\r');
+        return text.erase(text.find_last_not_of('\n') + 1);
+    };
+    for (const auto& [key, values] : spec) {
+        if (!key.starts_with(kSpecFiles)) continue;
+        const auto beside = fs::path(path).replace_filename(key.substr(kSpecFiles.size()));
+        if (std::error_code ec; !fs::is_regular_file(beside, ec)) continue;
+        if (const auto text = base::read_file(beside); text && lines(*text) != lines(values[0]))
+            say("warning: {} is not used, because {} has another text under {}. To use the file, "
+                "delete that entry. If the entry is right, delete the file",
+                beside.string(), path, key);
+    }
 }
 
 base::Result<Spec> read_spec(const std::string& path) {

@@ -36,6 +36,8 @@ std::string spec_text(const Spec& spec);
 // 256 KiB.
 base::Result<Spec> read_spec(const std::string& path);
 base::Result<Spec> read_spec(const std::string& path, const std::string& text);
+// Prints a warning for each file beside `path` that `spec` hides with a different text of its own.
+void warn_of_unused_files(const std::string& path, const Spec& spec);
 
 // In the host directory. Its settings take precedence over config.yaml, and no rollout changes
 // them.

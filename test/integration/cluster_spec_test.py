@@ -287,8 +287,12 @@ def manifests_are_read_as_kubectl_reads_them() -> None:
 
     printed = node.coxctl("config", "get")
     file.write_text(printed)
+    beside = ROOT / "next.yaml"
+    beside.write_text(beside.read_text() + "\n", newline="\r\n")
     equal("warning" in node.coxctl("config", "diff", file, check=False)[1], False)
-    (ROOT / "next.yaml").write_text("{apiVersion: v1, kind: Secret, metadata: {name: edited}}")
+    beside.unlink()
+    equal("warning" in node.coxctl("config", "diff", file, check=False)[1], False)
+    beside.write_text("{apiVersion: v1, kind: Secret, metadata: {name: edited}}")
     contains(node.coxctl("config", "apply", file, check=False)[1], f"warning: {ROOT}/next.yaml is not used")
     file.write_text(printed[: printed.index("\n$FILES/next.yaml: ")])
     node.coxctl("config", "apply", file)

@@ -246,6 +246,7 @@ base::Status complete_settings() {
     if (!flags.vip.empty()) flags.settings.push_back(spec_lines({{"vip", {flags.vip}}}).front());
     if (!flags.spec.empty()) {
         TRY(const Spec spec, read_spec(flags.spec));
+        warn_of_unused_files(flags.spec, spec);
         std::ranges::copy(spec_lines(spec), std::back_inserter(flags.settings));
     }
     TRY_VOID(check_settings(flags.settings));
