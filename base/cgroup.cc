@@ -1,6 +1,7 @@
 #include "base/cgroup.h"
 
 #include <sched.h>
+#include <sys/resource.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -41,6 +42,9 @@ std::size_t available_memory_bytes(const std::string& root) {
         for (const char* name : {"memory.max", "memory.limit_in_bytes"})
             if (std::size_t limit = 0; std::ifstream(directory / name) >> limit)
                 out = std::min(out, limit);
+    for (const auto resource : {RLIMIT_DATA, RLIMIT_AS})
+        if (rlimit limit{}; ::getrlimit(resource, &limit) == 0)
+            out = std::min<std::size_t>(out, limit.rlim_cur);
     return out;
 }
 

@@ -7,7 +7,8 @@
 
 namespace base {
 
-// The machine's memory, or the memory limit if that is less.
+// The machine's memory, or the lowest limit of the cgroups, RLIMIT_DATA and RLIMIT_AS if that is
+// less.
 std::size_t available_memory_bytes(const std::string& root = {});
 
 // The CPUs in the affinity mask, or the CPU quota, rounded up, if that is less. At least 1.

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "base/bytes.h"
+#include "base/cgroup.h"
 #include "base/log.h"
 #include "base/planted.h"
 #include "kvstore/auth/checks.h"
@@ -123,10 +124,30 @@ bool only_updates(const pb::TxnRequest& txn) {
 std::string encoded(raft::Position applied) {
     return schema::encode_applied(applied.index.value(), applied.term.value());
 }
+
+std::size_t response_bytes(const Machine::Options& options) {
+    static const std::size_t kDefault = base::available_memory_bytes() / 4;
+    return options.response_bytes > 0 ? options.response_bytes : kDefault;
+}
+
+// For the client of a command that left the store at `revision`.
+ApplyResult output_of(base::Result<Response> response, ResponseBudget budget,
+                      std::int64_t revision) {
+    if (!response || !budget.is_spent())
+        return std::make_unique<MachineOutput>(std::move(response), std::move(budget));
+    const auto* txn = std::get_if<pb::TxnResponse>(&*response);
+    const char* what = txn == nullptr     ? "the request"
+                       : txn->succeeded() ? "the transaction's success branch"
+                                          : "the transaction's failure branch";
+    return std::make_unique<MachineOutput>(
+        response_too_large_after(fmt::format("{} was applied at revision {}", what, revision)),
+        ResponseBudget(nullptr));
+}
 }  // namespace
 
 Machine::Machine(Options options)
     : options_(std::move(options)),
+      response_memory_(std::make_shared<ResponseMemory>(response_bytes(options_))),
       ballast_(std::make_shared<Ballast>(files(), options_.directory + "/ballast")),
       reserved_bytes_(fit_to_disk(options_, files())),
       directory_(options_.directory, database_options(options_, ballast_)) {}
@@ -230,6 +251,9 @@ base::Status Machine::load() {
             events_.push_back(std::move(events));
         };
         hub_ = std::make_unique<WatchHub>(*store_);
+        // They are held once as records, and up to three times while they are encoded.
+        hub_->max_previous_bytes =
+            std::min(response_memory_->limit_bytes(), ResponseMemory::kLargestBytes) / 4;
     }
     TRY_VOID(undo_unfinished(*db_, store_->revision()));
     if (!alarms_.decode(db_->get(schema::kMetaAlarms).value_or("")))
@@ -282,6 +306,7 @@ base::Status Machine::admits(const Command& command, raft::Term term) const {
 ApplyResult Machine::apply(const ApplyContext& context, std::string_view payload) {
     const auto began = OperationClock::now();
     int operation = 0;
+    ResponseBudget budget(context.want_output ? response_memory_ : nullptr);
     const auto act = [&]() -> base::Result<Response> {
         google::protobuf::Arena arena;
         Command& command = *Command::default_instance().New(&arena);
@@ -292,7 +317,7 @@ ApplyResult Machine::apply(const ApplyContext& context, std::string_view payload
         if (!has_space_) reserve_.bytes -= std::ssize(payload);
         if (command.delete_range().key() == kReserveKey)
             reserve_ = {now_ms() + kReserveOpenMs, kReserveOpenBytes};
-        if (!command.has_hash_check()) return run(command);
+        if (!command.has_hash_check()) return run(command, &budget);
         // A view shows only what is committed, and members end their batches at different entries.
         end_of_batch({context.index, context.term});
         if (on_hash_check) on_hash_check();
@@ -301,21 +326,23 @@ ApplyResult Machine::apply(const ApplyContext& context, std::string_view payload
     store_->wants_events = hub_->size() > 0;
     base::Result<Response> response = act();
     observe_apply(began, operation, response.has_value());
-    return context.want_output ? std::make_unique<MachineOutput>(std::move(response)) : nullptr;
+    if (!context.want_output) return nullptr;
+    return output_of(std::move(response), std::move(budget), store_->revision());
 }
 
-base::Result<Response> Machine::change(MvccStore& store, const Command& command) {
+base::Result<Response> Machine::change(MvccStore& store, const Command& command,
+                                       ResponseBudget* budget) {
     switch (command.op_case()) {
         case Command::kPut: {
-            TRY(auto out, store.put(command.put()));
+            TRY(auto out, store.put(command.put(), budget));
             return Response(std::move(out));
         }
         case Command::kDeleteRange: {
-            TRY(auto out, store.delete_range(command.delete_range()));
+            TRY(auto out, store.delete_range(command.delete_range(), budget));
             return Response(std::move(out));
         }
         case Command::kTxn: {
-            TRY(auto out, store.txn(command.txn()));
+            TRY(auto out, store.txn(command.txn(), budget));
             return Response(std::move(out));
         }
         case Command::kLeaseRevoke: {
@@ -332,7 +359,7 @@ base::Result<Response> Machine::change(MvccStore& store, const Command& command)
         "the Raft log contains a command that this version does not support");
 }
 
-base::Result<Response> Machine::run(const Command& command) {
+base::Result<Response> Machine::run(const Command& command, ResponseBudget* budget) {
     if (command.op_case() == Command::kAuthToken || auth::is_auth_change(command))
         return run_auth(command);
     switch (command.op_case()) {
@@ -353,7 +380,7 @@ base::Result<Response> Machine::run(const Command& command) {
             return Response(std::move(out));
         }
         case Command::kLeaseRevoke: {
-            TRY(auto out, change(*store_, command));
+            TRY(auto out, change(*store_, command, budget));
             lessor_.revoke(command.lease_revoke().id());
             return out;
         }
@@ -377,7 +404,7 @@ base::Result<Response> Machine::run(const Command& command) {
             if (on_hash_report) on_hash_report(command.hash_report());
             return Response();
         default:
-            return change(*store_, command);
+            return change(*store_, command, budget);
     }
 }
 
@@ -430,7 +457,8 @@ bool Machine::takes_long(std::string_view payload) const {
 
 // What is changed on the loop before and after, and by the background in between.
 struct Machine::Aside {
-    explicit Aside(const Database& of) : on(of) {}
+    Aside(const Database& of, std::shared_ptr<ResponseMemory> memory)
+        : on(of), budget(std::move(memory)) {}
 
     // The keys that it may delete.
     schema::KeyInterval keys() const {
@@ -442,6 +470,7 @@ struct Machine::Aside {
     Command command;
     raft::Position upto;
     StoreView on;
+    ResponseBudget budget;
     base::Result<Response> response = Response();
     std::vector<RevisionEventsPtr> events;
 };
@@ -449,7 +478,7 @@ struct Machine::Aside {
 void Machine::apply_aside(const ApplyContext& context, std::string_view payload,
                           base::UniqueFunction<void(ApplyResult)> done) {
     CHECK(!busy_ && !db_->has_uncommitted());
-    auto aside = std::make_shared<Aside>(*db_);
+    auto aside = std::make_shared<Aside>(*db_, context.want_output ? response_memory_ : nullptr);
     CHECK(aside->command.ParseFromArray(payload.data(), static_cast<int>(payload.size())));
     aside->upto = {context.index, context.term};
     aside->on.store.wants_events = hub_->watches(aside->keys());
@@ -465,7 +494,8 @@ void Machine::apply_aside(const ApplyContext& context, std::string_view payload,
     in_background(
         Lane::kApply,
         [aside] {
-            if (aside->response) aside->response = change(aside->on.store, aside->command);
+            if (aside->response)
+                aside->response = change(aside->on.store, aside->command, &aside->budget);
             aside->on.database->put(schema::kMetaApplied, encoded(aside->upto));
             aside->on.database->commit();
         },
@@ -473,7 +503,8 @@ void Machine::apply_aside(const ApplyContext& context, std::string_view payload,
          d = std::move(done)]() mutable {
             if (alive.expired()) return;
             finish_aside(*aside);
-            d(wanted ? std::make_unique<MachineOutput>(std::move(aside->response)) : nullptr);
+            if (!wanted) return d(nullptr);
+            d(output_of(std::move(aside->response), std::move(aside->budget), store_->revision()));
         });
 }
 

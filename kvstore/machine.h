@@ -23,6 +23,7 @@
 #include "kvstore/mvcc/ballast.h"
 #include "kvstore/mvcc/db.h"
 #include "kvstore/mvcc/live_size.h"
+#include "kvstore/mvcc/response_memory.h"
 #include "kvstore/mvcc/snapshot.h"
 #include "kvstore/mvcc/store.h"
 #include "kvstore/proto/command.pb.h"
@@ -39,8 +40,10 @@ using Response =
 
 // What a command answers, for the waiter on this member.
 struct MachineOutput final : ApplyOutput {
-    explicit MachineOutput(base::Result<Response> r) : response(std::move(r)) {}
+    MachineOutput(base::Result<Response> r, ResponseBudget b)
+        : response(std::move(r)), budget(std::move(b)) {}
     base::Result<Response> response;
+    ResponseBudget budget;  // has paid for it
 };
 
 // A store of one moment, on its own fork of the database.
@@ -74,6 +77,8 @@ class Machine final : public StateMachine {
         std::function<void(const base::Error&)> on_failure;
         // Commands that change more keys are carried out in the background.
         std::size_t long_command_keys = 1000;
+        // Of response_memory(). 0: a quarter of what the process may use.
+        std::size_t response_bytes = 0;
     };
     // Opens what is in the directory. A database that is damaged, or was found to be when it was
     // last in use, is set aside (DIRECTORY.damaged), and the machine begins empty: the replica gets
@@ -87,6 +92,7 @@ class Machine final : public StateMachine {
     auth::TokenTable& tokens() { return tokens_; }
     const Alarms& alarms() const { return alarms_; }
     Database& database() { return *db_; }
+    const std::shared_ptr<ResponseMemory>& response_memory() const { return response_memory_; }
     // Of this moment; readers may outlast its time in use.
     std::shared_ptr<const Database> shared_database() const { return db_; }
     // Runs `work` off the loop, then `then` on it; both at once where there is no other thread.
@@ -166,15 +172,17 @@ class Machine final : public StateMachine {
     base::Status reload(raft::Position position);
     // Whether the command counts at all.
     base::Status admits(const Command& command, raft::Term term) const;
-    base::Result<Response> run(const Command& command);
+    base::Result<Response> run(const Command& command, ResponseBudget* budget);
     // The part of `run` that the store alone does.
-    static base::Result<Response> change(MvccStore& store, const Command& command);
+    static base::Result<Response> change(MvccStore& store, const Command& command,
+                                         ResponseBudget* budget);
     void finish_aside(Aside& aside);
     // Users, roles and tokens (kvstore/machine_auth.cc).
     base::Status load_auth();
     base::Result<Response> run_auth(const Command& command);
 
     Options options_;
+    std::shared_ptr<ResponseMemory> response_memory_;
     std::shared_ptr<Ballast> ballast_;
     // To be left free on the disk, beside what merging tables takes.
     std::uint64_t reserved_bytes_ = 0;

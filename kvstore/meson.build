@@ -5,7 +5,7 @@ sources = files(
   'auth/auth_state.cc', 'auth/calls.cc', 'auth/checks.cc', 'auth/key_ranges.cc', 'auth/tokens.cc', 'core/alarms.cc', 'core/auto_compactor.cc', 'core/lessor.cc',
   'core/member_checks.cc', 'core/shared_compaction.cc', 'core/shared_ranges.cc', 'core/watch_hub.cc', 'mvcc/ballast.cc', 'mvcc/catalogue.cc', 'mvcc/db.cc',
   'mvcc/files.cc', 'mvcc/hash.cc', 'mvcc/key_counts.cc', 'mvcc/level.cc', 'mvcc/live_size.cc', 'mvcc/pacer.cc', 'mvcc/range_reader.cc', 'mvcc/reads.cc', 'mvcc/record.cc',
-  'mvcc/record_cursor.cc', 'mvcc/rests.cc', 'mvcc/schema.cc', 'mvcc/snapshot.cc', 'mvcc/snapshot_parser.cc', 'mvcc/space.cc', 'mvcc/store.cc',
+  'mvcc/record_cursor.cc', 'mvcc/response_memory.cc', 'mvcc/rests.cc', 'mvcc/schema.cc', 'mvcc/snapshot.cc', 'mvcc/snapshot_parser.cc', 'mvcc/space.cc', 'mvcc/store.cc',
   'mvcc/system_env.cc', 'mvcc/tables_env.cc', 'mvcc/unfinished.cc', 'mvcc/validate.cc')
 kv_core_lib = static_library('kvstore_core', joined ? run_command(join, sources, check: true).stdout().strip().split('\n') : sources,
   override_options: hot, dependencies: [base_dep, kv_proto_dep, dep_leveldb])

@@ -67,10 +67,20 @@ Done<T> timed(Done<T> done) {
     };
 }
 
-RangeBody body_of(RangeReader& reader) {
+// Keeps the budget's memory taken until the response has been handed on.
+template <class T>
+Done<T> paid_by(std::shared_ptr<ResponseBudget> budget, Done<T> done) {
+    return [b = std::move(budget), d = std::move(done)](base::Result<T> response) mutable {
+        d(std::move(response));
+    };
+}
+
+RangeBody body_of(RangeReader& reader, ResponseMemory& memory) {
     RangeBody out;
+    out.is_over_budget = reader.is_over_budget();
+    if (out.is_over_budget) return out;
     for (auto& piece : reader.take_pieces())
-        out.kvs.push_back(std::make_shared<const std::string>(std::move(piece)));
+        out.kvs.push_back(memory.hold(std::move(piece)));
     out.more = reader.more();
     out.count = reader.count();
     return out;
@@ -146,8 +156,11 @@ void Node::range(pb::RangeRequest request, Done<pb::RangeResponse> done, Caller 
     auto read = [this, caller = std::move(caller)](pb::RangeRequest r, Done<pb::RangeResponse> d) {
         if (auto may = auth::may(machine_.auth(), caller, r); !may) return d(may.error());
         const auto lane = lane_if(!r.range_end().empty());
-        auto run = [r2 = std::move(r)](const MvccStore& store) { return store.range(r2); };
-        read_store(lane, std::move(run), timed(std::move(d)));
+        const auto budget = std::make_shared<ResponseBudget>(machine_.response_memory());
+        auto run = [r2 = std::move(r), budget](const MvccStore& store) {
+            return store.range(r2, budget.get());
+        };
+        read_store(lane, std::move(run), paid_by(budget, timed(std::move(d))));
     };
     if (request.serializable()) return read(std::move(request), std::move(done));
     after_read_index(
@@ -183,11 +196,14 @@ void Node::read_encoded(const pb::RangeRequest& request, Done<EncodedRange> done
             out.body.count = 1;
             std::string kv;
             if (!request.count_only()) append_kv(&kv, *record, request.keys_only());
-            out.body.kvs.push_back(std::make_shared<const std::string>(std::move(kv)));
+            if (!ResponseBudget(machine_.response_memory()).take(kv.size()))
+                return done(response_too_large());
+            out.body.kvs.push_back(machine_.response_memory()->hold(std::move(kv)));
         }
         return done(std::move(out));
     }
     read_interval(request, [o = std::move(out), d = std::move(done)](RangeBody body) mutable {
+        if (body.is_over_budget) return d(response_too_large());
         o.body = std::move(body);
         d(std::move(o));
     });
@@ -195,17 +211,19 @@ void Node::read_encoded(const pb::RangeRequest& request, Done<EncodedRange> done
 
 void Node::read_interval(const pb::RangeRequest& request, SharedRanges::Taker taker) {
     const auto& store = machine_.store();
-    auto reader =
-        std::make_shared<RangeReader>(machine_.shared_database(), reader_options(request, store));
-    if (!reader->step(kRecordsOnLoop)) return taker(body_of(*reader));
+    const auto memory = machine_.response_memory();
+    RangeReader::Options options = reader_options(request, store);
+    options.budget = std::make_shared<ResponseBudget>(memory);
+    auto reader = std::make_shared<RangeReader>(machine_.shared_database(), std::move(options));
+    if (!reader->step(kRecordsOnLoop)) return taker(body_of(*reader, *memory));
     const std::string question = question_of(request, store);
     if (shared_ranges_.join(question, std::move(taker))) return;
     auto read = [reader] {
         while (reader->step(kRecordsOnLoop)) {
         }
     };
-    auto finish = [this, alive = alive_, question, r = std::move(reader)]() mutable {
-        const RangeBody body = body_of(*std::exchange(r, nullptr));
+    auto finish = [this, alive = alive_, question, memory, r = std::move(reader)]() mutable {
+        const RangeBody body = body_of(*std::exchange(r, nullptr), *memory);
         if (*alive) shared_ranges_.finish(question, body);
     };
     machine_.in_background(Lane::kRead, std::move(read), std::move(finish));
@@ -253,6 +271,9 @@ void Node::txn(pb::TxnRequest request, Done<pb::TxnResponse> done, Caller caller
         return done(may.error());
     if (auto bad = validate(request, options_.max_txn_ops); !bad) return done(bad.error());
     if (!is_read_only(request)) {
+        // Every member would hold these values in one batch, also when it replays the log.
+        if (machine_.store().copies_more_than(request, kLargestRequestBytes))
+            return done(errors::request_too_large());
         Command command;
         *command.mutable_txn() = std::move(request);
         return propose<pb::TxnResponse>(std::move(command), std::move(done), caller);
@@ -261,8 +282,11 @@ void Node::txn(pb::TxnRequest request, Done<pb::TxnResponse> done, Caller caller
         if (auto may = auth::may(machine_.auth(), machine_.store(), caller, r); !may)
             return d(may.error());
         const auto lane = lane_if(reads_ranges(r));
-        auto run = [r2 = std::move(r)](const MvccStore& store) { return store.read_txn(r2); };
-        read_store(lane, std::move(run), std::move(d));
+        const auto budget = std::make_shared<ResponseBudget>(machine_.response_memory());
+        auto run = [r2 = std::move(r), budget](const MvccStore& store) {
+            return store.read_txn(r2, budget.get());
+        };
+        read_store(lane, std::move(run), paid_by(budget, std::move(d)));
     };
     if (is_serializable(request)) return read(std::move(request), std::move(done));
     after_read_index(

@@ -46,8 +46,12 @@ void Node::list_lease_keys(pb::LeaseTimeToLiveResponse response,
             const MvccStore& store = machine_.store();
             if (auto may = auth::may_list_keys_of(machine_.auth(), store, caller, r.id()); !may)
                 return d(may.error());
-            for (const auto& key : store.lease_keys(r.id()))
-                r.add_keys(key);
+            ResponseBudget budget(machine_.response_memory());
+            store.visit_lease_keys(r.id(), [&](std::string_view key) {
+                r.add_keys(std::string(key));
+                return budget.take(ResponseBudget::decoded_cost(key.size()));
+            });
+            if (budget.is_spent()) return d(response_too_large());
             d(std::move(r));
         });
 }

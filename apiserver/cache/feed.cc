@@ -172,7 +172,14 @@ base::Task<void> CacheSet::read_pages(Pages* pages, std::int64_t at) {
             pages->pop_front();
         }
         auto reading = encrypting ? encrypting->range_for_cache(next) : store_.range(next);
-        CO_TRY(auto page, co_await std::move(reading));
+        auto read = co_await std::move(reading);
+        // These objects are much larger than those of the last page.
+        more = !read && read.error().code == base::Code::kResourceExhausted && next.limit() > 1;
+        if (more) {
+            next.set_limit(1);
+            continue;
+        }
+        CO_TRY(auto page, std::move(read));
         more = page.more();
         if (page.kvs().empty()) continue;
         const std::size_t an_object =

@@ -31,7 +31,7 @@ class ClientPorts final : public MemberService {
         // Bytes are a third longer in JSON.
         gateway_ = std::make_unique<JsonGateway>(
             *service_, std::bind_front(&Machine::in_background, &node.machine(), Lane::kRead),
-            std::max(std::size_t{4} << 20, 2 * request_bytes));
+            node.machine().response_memory(), std::max(std::size_t{4} << 20, 2 * request_bytes));
         for (const ClientPort& port : options_.ports)
             if (const auto bound = listen(loop, port); !bound)
                 return bound.error().with_context(port.setting + " " + port.address);

@@ -20,6 +20,7 @@ struct RangeBody {
     std::vector<std::shared_ptr<const std::string>> kvs;
     bool more = false;
     std::int64_t count = 0;
+    bool is_over_budget = false;  // then there is nothing else
 };
 
 class SharedRanges {

@@ -108,8 +108,13 @@ void WatchHub::offer(Group& group, const RevisionEventsPtr& owner, const Event& 
     auto& batch = group.batch;
     if (batch.events.empty()) offered_.push_back(&group);
     batch.events.push_back({owner->revision, {owner, &event}});
-    if (group.want_previous > 0 && event.replaced != 0 && event.previous.empty())
-        event.previous = store_.version(event.key, event.replaced);
+    if (group.want_previous == 0 || event.replaced == 0 || !event.previous.empty()) return;
+    if (previous_bytes_ > max_previous_bytes) {
+        batch.lacks_previous = true;
+        return;
+    }
+    event.previous = store_.version(event.key, event.replaced);
+    previous_bytes_ += event.previous.size();
 }
 
 // What of a batch a watcher is handed: all of it, as most are, or what it wants. Null: nothing.
@@ -128,7 +133,7 @@ void WatchHub::hand(Watcher& w, const WatchBatchPtr& all) {
     // One that waits for the future misses nothing.
     if (w.is_behind || w.next_revision > all->revision) return;
     // A sink that is not ready gets none of it, and reads it from history later.
-    if (!w.sink->ready()) {
+    if (!w.sink->ready() || (all->lacks_previous && w.request.previous)) {
         w.next_revision = std::max(w.next_revision, all->events.front().revision);
         return fall_behind(w);
     }
@@ -170,6 +175,7 @@ void WatchHub::hand_out(std::size_t budget) {
 
 void WatchHub::notify(const std::vector<RevisionEventsPtr>& batch) {
     if (batch.empty() || watchers_.empty()) return;
+    previous_bytes_ = 0;
     for (const auto& owner : batch) {
         for (const auto& event : owner->events) {
             if (auto it = by_key_.find(event.key); it != by_key_.end())
@@ -189,7 +195,7 @@ void WatchHub::notify(const std::vector<RevisionEventsPtr>& batch) {
         group->handed = 0;
     }
     hand_out(wants_pump ? slice : SIZE_MAX);
-    if (!handing_.empty()) wants_pump();
+    if (wants_pump && (!handing_.empty() || previous_bytes_ > max_previous_bytes)) wants_pump();
 }
 
 WatchHub::Missed WatchHub::read_history(const Watcher& w) {
@@ -203,9 +209,16 @@ WatchHub::Missed WatchHub::read_history(const Watcher& w) {
     request.to = store_.revision();
     request.max_events = kCatchUpEvents;
     request.with_previous = out.previous;
+    request.max_previous_bytes = max_previous_bytes;
     request.want = [&w](std::string_view key) { return w.interval.contains(key); };
     auto batch = std::make_shared<WatchBatch>();
-    for (auto& revision : store_.history(request, &out.next)) {
+    auto revisions = store_.history(request, &out.next);
+    // The replaced records that others of its group want are too large.
+    if (out.next == out.from && !w.request.previous) {
+        out.previous = request.with_previous = false;
+        revisions = store_.history(request, &out.next);
+    }
+    for (auto& revision : revisions) {
         const auto owner = std::make_shared<const RevisionEvents>(std::move(revision));
         for (const auto& event : owner->events)
             batch->events.push_back({owner->revision, {owner, &event}});
@@ -217,7 +230,8 @@ WatchHub::Missed WatchHub::read_history(const Watcher& w) {
 
 const WatchHub::Missed& WatchHub::missed_by(const Watcher& w) {
     for (const Missed& m : missed_)
-        if (m.group == w.group && m.from == w.next_revision && (m.previous || !w.request.previous))
+        if (m.group == w.group && m.from == w.next_revision &&
+            (w.request.previous ? m.previous : m.next > m.from))
             return m;
     if (missed_.size() == kMissedKept) missed_.pop_front();
     return missed_.emplace_back(read_history(w));
@@ -225,18 +239,20 @@ const WatchHub::Missed& WatchHub::missed_by(const Watcher& w) {
 
 // True: there is more.
 bool WatchHub::catch_up(Watcher& w) {
-    if (w.next_revision < store_.compacted_revision()) {
+    const auto cancel = [&](std::int64_t first_revision) {
         WatchSink* sink = w.sink;
         const std::int64_t tag = w.request.tag;
         remove(w.id);
-        sink->compacted(tag, store_.compacted_revision());
+        sink->compacted(tag, first_revision);
         return false;
-    }
+    };
+    if (w.next_revision < store_.compacted_revision()) return cancel(store_.compacted_revision());
     if (w.next_revision > store_.revision()) {
         be_synced(w);
         return false;
     }
     const Missed& missed = missed_by(w);
+    if (missed.next == w.next_revision) return cancel(w.next_revision + 1);
     const WatchBatchPtr batch = part_of(missed.batch, w);
     w.next_revision = missed.next;
     const bool more = missed.next <= store_.revision();

@@ -35,6 +35,7 @@ struct WatchBatch {
         std::shared_ptr<const Event> event;  // keeps all events of its revision alive
     };
     std::vector<Entry> events;
+    bool lacks_previous = false;  // of some events, for the hub had no room for them
     // For sinks to keep what they make of it for the next watcher: without and with what the events
     // replaced. Empty until somebody fills it in.
     mutable std::array<std::shared_ptr<const std::string>, 2> encoded;
@@ -49,7 +50,8 @@ class WatchSink {
     virtual bool ready() const = 0;
     // `tag` is what the watcher's request carried. Must not add or remove watchers.
     virtual void deliver(std::int64_t tag, const WatchBatchPtr& batch) = 0;
-    // The watcher is gone: its next revision was compacted. `compacted` is the compacted revision.
+    // The watcher is gone: its next revision was compacted, or exceeds max_previous_bytes.
+    // `compacted` is the first revision from which it can be watched again.
     virtual void compacted(std::int64_t tag, std::int64_t compacted) = 0;
 };
 
@@ -80,6 +82,8 @@ class WatchHub {
     std::function<void()> wants_pump;
     // So many are handed it while everything else waits.
     std::size_t slice = 1000;
+    // The most bytes of replaced records that are loaded for one notify() or one revision.
+    std::size_t max_previous_bytes = SIZE_MAX;
     // Hands out all that notify() left.
     void settle() { hand_out(SIZE_MAX); }
     // Hands out what notify() left, and brings watchers that are behind further, in a slice that
@@ -155,6 +159,7 @@ class WatchHub {
     std::map<std::int64_t, std::map<std::int64_t, Watcher*>> behind_;
     std::deque<Missed> missed_;  // newest last; empty when nobody is behind
     std::uint64_t history_reads_ = 0;
+    std::size_t previous_bytes_ = 0;  // loaded during notify
     std::int64_t pumped_ = -1;     // the sink at which pump() left off
     std::vector<Group*> offered_;  // during notify: those with events in their batch
     std::deque<Group*> handing_;   // in the order in which they began

@@ -4,6 +4,7 @@
 #include "base/check.h"
 #include "kvstore/mvcc/key_counts.h"
 #include "kvstore/mvcc/record.h"
+#include "kvstore/mvcc/response_memory.h"
 
 namespace kvstore {
 namespace {
@@ -44,7 +45,9 @@ RangeReader::RangeReader(std::shared_ptr<const Database> db, Options options)
 }
 
 bool RangeReader::step(std::int64_t records) {
-    const auto valid = [this] { return keys_ ? keys_->valid() : records_ && records_->valid(); };
+    const auto valid = [this] {
+        return !is_over_budget() && (keys_ ? keys_->valid() : records_ && records_->valid());
+    };
     for (; records > 0 && valid(); --records, keys_ ? keys_->next() : records_->next()) {
         const bool is_kept =
             !options_.count_only && (options_.limit <= 0 || count_ < options_.limit);
@@ -72,13 +75,23 @@ void RangeReader::count_rest() {
 }
 
 void RangeReader::keep(std::string_view record) {
-    if (pieces_.empty() || pieces_.back().size() + record.size() > kPieceBytes) {
+    const auto view = options_.keys_only ? RecordView::parse(record) : std::nullopt;
+    const std::size_t size = record.size() - (view ? view->value.size() : 0) + 16;
+    const auto held = [&] { return pieces_.empty() ? 0 : pieces_.back().capacity(); };
+    std::size_t before = held();
+    if (pieces_.empty() || pieces_.back().size() + size > kPieceBytes) {
+        before = 0;
         // The first grows with what it holds: most answers are small.
         const bool first = pieces_.empty();
         pieces_.emplace_back();
-        if (!first) pieces_.back().reserve(std::max(kPieceBytes, record.size() + 16));
+        if (!first) pieces_.back().reserve(std::max(kPieceBytes, size));
     }
     append_kv(&pieces_.back(), record, options_.keys_only);
+    if (options_.budget) (void)options_.budget->take(held() - before);  // see is_over_budget()
+}
+
+bool RangeReader::is_over_budget() const {
+    return options_.budget && options_.budget->is_spent();
 }
 
 std::size_t RangeReader::held_bytes() const {

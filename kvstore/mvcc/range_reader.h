@@ -12,6 +12,8 @@
 
 namespace kvstore {
 
+class ResponseBudget;
+
 // Appends a record to RangeResponse's field `kvs`.
 void append_kv(std::string* out, std::string_view record, bool keys_only);
 
@@ -23,6 +25,8 @@ class RangeReader {
         std::int64_t limit = 0;     // most records that are kept; 0: all
         bool count_only = false;
         bool keys_only = false;
+        // Pays for the pieces; null: no limit. Once it is spent, the reader stops early.
+        std::shared_ptr<ResponseBudget> budget;
     };
     // The batch in front of the database must be empty (CHECK).
     RangeReader(std::shared_ptr<const Database> db, Options options);
@@ -40,6 +44,8 @@ class RangeReader {
     bool more() const {
         return !options_.count_only && options_.limit > 0 && count_ > options_.limit;
     }
+
+    bool is_over_budget() const;
 
     static constexpr std::size_t kPieceBytes = 64 << 10;
 

@@ -7,6 +7,7 @@
 #include "kvstore/mvcc/key_counts.h"
 #include "kvstore/mvcc/record.h"
 #include "kvstore/mvcc/record_cursor.h"
+#include "kvstore/mvcc/response_memory.h"
 #include "kvstore/mvcc/schema.h"
 #include "kvstore/mvcc/store.h"
 #include "kvstore/proto/rpc.pb.h"
@@ -45,7 +46,7 @@ bool passes_filters(const pb::RangeRequest& r, const mvccpb::KeyValue& kv) {
 }
 
 // etcd's rule: a target other than the key with no order means ascending.
-void sort_and_cut(const pb::RangeRequest& r,
+void sort_records(const pb::RangeRequest& r,
                   google::protobuf::RepeatedPtrField<mvccpb::KeyValue>* kvs) {
     auto less = [target = r.sort_target()](const mvccpb::KeyValue& a, const mvccpb::KeyValue& b) {
         switch (target) {
@@ -67,6 +68,55 @@ void sort_and_cut(const pb::RangeRequest& r,
     else
         std::stable_sort(kvs->begin(), kvs->end(), less);
 }
+
+// Gathers a range's records, which it is given in key order, within a budget.
+class Gatherer {
+  public:
+    Gatherer(const pb::RangeRequest& request, ResponseBudget* budget, pb::RangeResponse* response)
+        : request_(request), is_plain_(is_plain(request)), budget_(budget), response_(response) {}
+
+    bool has_budget() const { return budget_ == nullptr || !budget_->is_spent(); }
+
+    void add(std::string_view record) {
+        auto* kv = response_->add_kvs();
+        CHECK(kv->ParseFromArray(record.data(), static_cast<int>(record.size())));
+        if (!is_plain_ && !passes_filters(request_, *kv))
+            return response_->mutable_kvs()->RemoveLast();
+        if (request_.keys_only() && request_.sort_target() != pb::RangeRequest::VALUE)
+            std::string().swap(*kv->mutable_value());
+        if (budget_ != nullptr && !budget_->take(cost(*kv))) return;
+        // The sort is stable, so cutting early keeps the same records as cutting once.
+        if (request_.limit() > 0 && response_->kvs_size() / 2 > request_.limit()) sort_and_cut();
+    }
+
+    void finish() {
+        if (is_plain_) return;
+        sort_and_cut();
+        if (request_.keys_only())
+            for (auto& kv : *response_->mutable_kvs())
+                kv.clear_value();
+    }
+
+  private:
+    static std::size_t cost(const mvccpb::KeyValue& kv) {
+        return ResponseBudget::decoded_cost(kv.key().size() + kv.value().size());
+    }
+    void sort_and_cut() {
+        auto* kvs = response_->mutable_kvs();
+        sort_records(request_, kvs);
+        if (request_.limit() <= 0 || kvs->size() <= request_.limit()) return;
+        const int limit = static_cast<int>(request_.limit());
+        for (int i = limit; budget_ != nullptr && i < kvs->size(); ++i)
+            budget_->give_back(cost(kvs->Get(i)));
+        kvs->DeleteSubrange(limit, kvs->size() - limit);
+        response_->set_more(true);
+    }
+
+    const pb::RangeRequest& request_;
+    const bool is_plain_;
+    ResponseBudget* budget_;
+    pb::RangeResponse* response_;
+};
 
 // Whether `c` stands between what is stored and what is wanted.
 template <class T>
@@ -160,7 +210,8 @@ void MvccStore::visit_heads(
         if (!f(at.key(), at.head())) return;
 }
 
-base::Result<pb::RangeResponse> MvccStore::range(const pb::RangeRequest& request) const {
+base::Result<pb::RangeResponse> MvccStore::range(const pb::RangeRequest& request,
+                                                 ResponseBudget* budget) const {
     TRY_VOID(check_revision(request.revision()));
     ++counters_.ranges;
     pb::RangeResponse response;
@@ -179,48 +230,31 @@ base::Result<pb::RangeResponse> MvccStore::range(const pb::RangeRequest& request
         rest.begin = key;
         count += db_->key_counts().count(*db_, rest, newest ? 0 : request.revision()).keys;
     };
+    Gatherer kept(request, budget, &response);
     if ((request.count_only() || (request.keys_only() && plain)) && newest) {
         visit_heads(request.key(), request.range_end(), [&](auto key, auto head) {
             if (counts_rest()) return count_from(key), false;
             if (++count > limit || request.count_only()) return true;
             RecordView record = parse_or_die(head);
             record.key = key;
-            CHECK(response.add_kvs()->ParseFromString(record.encode()));
-            return true;
+            kept.add(record.encode());
+            return kept.has_budget();
         });
-        response.set_more(!request.count_only() && count > limit);
-        response.set_count(count);
-        return response;
-    }
-    const auto keep = [&](std::string_view record) {
-        auto* kv = response.add_kvs();
-        CHECK(kv->ParseFromArray(record.data(), static_cast<int>(record.size())));
-        if (!plain && !passes_filters(request, *kv)) response.mutable_kvs()->RemoveLast();
-    };
-    if (interval.single) {
+    } else if (interval.single) {
         if (const auto found = record(interval.begin, request.revision())) {
             ++count;
-            if (!request.count_only()) keep(*found);
+            if (!request.count_only()) kept.add(*found);
         }
     } else if (!interval.empty()) {
         RecordCursor at(*db_, interval, newest ? RecordCursor::kNewest : request.revision());
-        for (; at.valid() && !counts_rest(); at.next())
-            if ((++count <= limit || !plain) && !request.count_only()) keep(at.record());
-        if (at.valid()) count_from(at.key());
-        response.set_more(plain && !request.count_only() && count > limit);
+        for (; at.valid() && !counts_rest() && kept.has_budget(); at.next())
+            if ((++count <= limit || !plain) && !request.count_only()) kept.add(at.record());
+        if (at.valid() && kept.has_budget()) count_from(at.key());
     }
+    if (!kept.has_budget()) return response_too_large();
+    if (plain) response.set_more(!request.count_only() && count > limit);
     response.set_count(count);
-    if (!plain) {
-        sort_and_cut(request, response.mutable_kvs());
-        if (response.kvs_size() > limit) {
-            response.mutable_kvs()->DeleteSubrange(static_cast<int>(limit),
-                                                   response.kvs_size() - static_cast<int>(limit));
-            response.set_more(true);
-        }
-    }
-    if (request.keys_only())
-        for (auto& kv : *response.mutable_kvs())
-            kv.clear_value();
+    kept.finish();
     return response;
 }
 
@@ -247,30 +281,31 @@ bool MvccStore::all_hold(const pb::TxnRequest& request) const {
                        [this](const auto& compare) { return compare_holds(compare); });
 }
 
-base::Result<pb::TxnResponse> MvccStore::read_txn(const pb::TxnRequest& request) const {
+base::Result<pb::TxnResponse> MvccStore::read_txn(const pb::TxnRequest& request,
+                                                  ResponseBudget* budget) const {
     TRY(const Plan path, plan(request));
     ++counters_.txns;
     pb::TxnResponse response;
-    read_branch(request, path, &response);
+    TRY_VOID(read_branch(request, path, budget, &response));
     response.mutable_header()->set_revision(revision_);
     return response;
 }
 
-void MvccStore::read_branch(const pb::TxnRequest& request, const Plan& plan,
-                            pb::TxnResponse* response) const {
+base::Status MvccStore::read_branch(const pb::TxnRequest& request, const Plan& plan,
+                                    ResponseBudget* budget, pb::TxnResponse* response) const {
     std::size_t nested = 0;
     response->mutable_header();
     response->set_succeeded(plan.succeeded);
     for (const auto& op : plan.succeeded ? request.success() : request.failure()) {
         auto* out = response->add_responses();
         if (op.has_request_txn()) {
-            read_branch(op.request_txn(), plan.nested[nested++], out->mutable_response_txn());
+            TRY_VOID(read_branch(op.request_txn(), plan.nested[nested++], budget,
+                                 out->mutable_response_txn()));
         } else {
-            auto answer = range(op.request_range());
-            CHECK(answer.has_value(), "plan() passed a range that fails");
-            *out->mutable_response_range() = std::move(*answer);
+            TRY(*out->mutable_response_range(), range(op.request_range(), budget));
         }
     }
+    return {};
 }
 
 // What the branch that will run needs: keys for ignore_value and ignore_lease, leases that exist,
@@ -304,6 +339,7 @@ std::vector<RevisionEvents> MvccStore::history(const HistoryRequest& request,
     std::size_t events = 0;
     std::size_t bytes = 0;
     std::size_t changes = 0;
+    std::size_t previous_bytes = 0;  // in this revision
     std::int64_t revision = 0;  // of the change before
     auto cursor = db_->cursor();
     cursor->seek(schema::revision_key(request.from));
@@ -320,6 +356,7 @@ std::vector<RevisionEvents> MvccStore::history(const HistoryRequest& request,
             *next = at->revision + 1;
             return out;
         }
+        if (new_revision) previous_bytes = 0;
         revision = at->revision;
         ++changes;
         const auto change = schema::parse_change(cursor->value());
@@ -339,6 +376,12 @@ std::vector<RevisionEvents> MvccStore::history(const HistoryRequest& request,
         event.replaced = change->replaced;
         if (request.with_previous && event.replaced != 0 && at->revision - 1 >= compacted_)
             event.previous = version(event.key, event.replaced);
+        previous_bytes += event.previous.size();
+        if (previous_bytes > request.max_previous_bytes) {
+            if (!out.empty() && out.back().revision == revision) out.pop_back();
+            *next = revision;
+            return out;
+        }
         ++events;
         bytes += event.key.size() + event.record.size() + event.previous.size();
         if (out.empty() || out.back().revision != revision) out.push_back({revision, {}});

@@ -7,6 +7,7 @@
 #include "base/planted.h"
 #include "kvstore/errors.h"
 #include "kvstore/mvcc/record.h"
+#include "kvstore/mvcc/response_memory.h"
 #include "kvstore/mvcc/schema.h"
 #include "kvstore/proto/command.pb.h"
 #include "kvstore/proto/rpc.pb.h"
@@ -58,7 +59,10 @@ void MvccStore::rebind(Database& db) {
 // One writing command: all its changes share one main revision, the sub-revision counts them.
 class MvccStore::Writer {
   public:
-    explicit Writer(MvccStore& store) : Writer(store, store.revision_ + 1, 0) {}
+    explicit Writer(MvccStore& store, ResponseBudget* budget = nullptr)
+        : Writer(store, store.revision_ + 1, 0) {
+        budget_ = budget;
+    }
     // Its first change is to be `sub`.
     Writer(MvccStore& store, std::int64_t revision, std::int64_t sub)
         : store_(store), revision_(revision), changes_(sub) {
@@ -131,7 +135,7 @@ class MvccStore::Writer {
         pb::PutResponse out;
         const std::int64_t replaced = put(request);
         out.mutable_header()->set_revision(revision_);
-        if (request.prev_kv() && replaced != 0)
+        if (request.prev_kv() && replaced != 0 && has_budget())
             fill(out.mutable_prev_kv(), request.key(), replaced);
         return out;
     }
@@ -141,7 +145,7 @@ class MvccStore::Writer {
         pb::DeleteRangeResponse out;
         erase(request.key(), request.range_end(), [&](std::string_view key, std::int64_t replaced) {
             out.set_deleted(out.deleted() + 1);
-            if (request.prev_kv()) fill(out.add_prev_kvs(), key, replaced);
+            if (request.prev_kv() && has_budget()) fill(out.add_prev_kvs(), key, replaced);
         });
         out.mutable_header()->set_revision(store_.revision_);
         return out;
@@ -161,15 +165,17 @@ class MvccStore::Writer {
                 *out->mutable_response_delete_range() = delete_response(op.request_delete_range());
             if (op.has_request_txn())
                 run(op.request_txn(), plan.nested[nested++], out->mutable_response_txn());
-            if (op.has_request_range()) {
-                auto answer = store_.range(op.request_range());
-                CHECK(answer.has_value(), "plan() passed a range that fails");
-                *out->mutable_response_range() = std::move(*answer);
+            if (op.has_request_range() && has_budget()) {
+                auto answer = store_.range(op.request_range(), budget_);
+                CHECK(answer.has_value() || !has_budget(), "plan() passed a range that fails");
+                if (answer) *out->mutable_response_range() = std::move(*answer);
             }
         }
     }
 
   private:
+    bool has_budget() const { return budget_ == nullptr || !budget_->is_spent(); }
+
     // A bulk load puts adjacent new keys, for which one seek replaces all lookups.
     void find_vacancy(const google::protobuf::RepeatedPtrField<pb::RequestOp>& branch) {
         constexpr int kManyPuts = 32;
@@ -224,7 +230,9 @@ class MvccStore::Writer {
         return *record;
     }
     void fill(mvccpb::KeyValue* kv, std::string_view key, std::int64_t mod_revision) const {
-        CHECK(kv->ParseFromString(store_.version(key, mod_revision)));
+        const std::string record = store_.version(key, mod_revision);
+        if (budget_ == nullptr || budget_->take(ResponseBudget::decoded_cost(record.size())))
+            CHECK(kv->ParseFromString(record));
     }
     std::int64_t erase_one(std::string_view key, const RecordView& head) {
         store_.db_->slice_boundary();
@@ -248,6 +256,7 @@ class MvccStore::Writer {
     }
 
     MvccStore& store_;
+    ResponseBudget* budget_ = nullptr;
     std::int64_t revision_;
     std::int64_t changes_ = 0;
     std::int64_t new_keys_ = 0;
@@ -268,27 +277,29 @@ base::Status MvccStore::check_replaced(const pb::PutRequest& request) const {
     return {};
 }
 
-base::Result<pb::PutResponse> MvccStore::put(const pb::PutRequest& request) {
+base::Result<pb::PutResponse> MvccStore::put(const pb::PutRequest& request,
+                                             ResponseBudget* budget) {
     TRY_VOID(check_lease(request));
     TRY_VOID(check_replaced(request));
-    Writer writer(*this);
+    Writer writer(*this, budget);
     auto response = writer.put_response(request);
     writer.finish();
     return response;
 }
 
 base::Result<pb::DeleteRangeResponse> MvccStore::delete_range(
-    const pb::DeleteRangeRequest& request) {
-    Writer writer(*this);
+    const pb::DeleteRangeRequest& request, ResponseBudget* budget) {
+    Writer writer(*this, budget);
     auto response = writer.delete_response(request);
     writer.finish();
     return response;
 }
 
-base::Result<pb::TxnResponse> MvccStore::txn(const pb::TxnRequest& request) {
+base::Result<pb::TxnResponse> MvccStore::txn(const pb::TxnRequest& request,
+                                             ResponseBudget* budget) {
     TRY(const Plan path, plan(request));
     ++counters_.txns;
-    Writer writer(*this);
+    Writer writer(*this, budget);
     pb::TxnResponse response;
     writer.run(request, path, &response);
     writer.finish();
@@ -350,13 +361,19 @@ std::int64_t MvccStore::lease_remaining(std::int64_t id) const {
 
 std::vector<std::string> MvccStore::lease_keys(std::int64_t id, std::size_t limit) const {
     std::vector<std::string> keys;
+    visit_lease_keys(id, [&](std::string_view key) {
+        if (keys.size() < limit) keys.emplace_back(key);
+        return keys.size() < limit;
+    });
+    return keys;
+}
+
+void MvccStore::visit_lease_keys(std::int64_t id,
+                                 const std::function<bool(std::string_view)>& f) const {
     const std::string prefix = schema::attached_prefix(id);
     auto cursor = db_->cursor();
-    for (cursor->seek(prefix);
-         cursor->valid() && cursor->key().starts_with(prefix) && keys.size() < limit;
-         cursor->next())
-        keys.emplace_back(schema::attached_user_key(cursor->key()));
-    return keys;
+    for (cursor->seek(prefix); cursor->valid() && cursor->key().starts_with(prefix); cursor->next())
+        if (!f(schema::attached_user_key(cursor->key()))) return;
 }
 
 bool MvccStore::changes_more_than(const Command& command, std::size_t keys) const {
@@ -367,9 +384,15 @@ bool MvccStore::changes_more_than(const Command& command, std::size_t keys) cons
                         [&](std::string_view, std::string_view) { return ++seen <= keys; });
         return seen > keys;
     };
+    // A few bytes in the log then stand for many in the batch, so it must not share one.
+    const auto copies_large = [&](const pb::PutRequest& request) {
+        if (!request.ignore_value()) return false;
+        const auto head = db_->get(schema::current_key(request.key()));
+        return head && RecordView::parse(*head).value_or(RecordView()).apart;
+    };
     const auto count_all = [&](const pb::TxnRequest& txn, const auto& again) -> bool {
         const auto any = [&](const pb::RequestOp& op) {
-            return (op.has_request_put() && ++seen > keys) ||
+            return (op.has_request_put() && (++seen > keys || copies_large(op.request_put()))) ||
                    (op.has_request_delete_range() && count(op.request_delete_range())) ||
                    (op.has_request_txn() && again(op.request_txn(), again));
         };
@@ -377,6 +400,8 @@ bool MvccStore::changes_more_than(const Command& command, std::size_t keys) cons
                std::any_of(txn.failure().begin(), txn.failure().end(), any);
     };
     switch (command.op_case()) {
+        case Command::kPut:
+            return copies_large(command.put());
         case Command::kDeleteRange:
             return count(command.delete_range());
         case Command::kTxn:
@@ -386,6 +411,19 @@ bool MvccStore::changes_more_than(const Command& command, std::size_t keys) cons
         default:
             return false;
     }
+}
+
+bool MvccStore::copies_more_than(const pb::TxnRequest& request, std::size_t bytes) const {
+    std::size_t seen = 0;
+    const auto exceeds = [&](const pb::TxnRequest& txn, const auto& again) -> bool {
+        const auto any = [&](const pb::RequestOp& op) {
+            if (op.request_put().ignore_value())
+                seen += record(op.request_put().key(), 0).value_or("").size();
+            return seen > bytes || (op.has_request_txn() && again(op.request_txn(), again));
+        };
+        return std::ranges::any_of(txn.success(), any) || std::ranges::any_of(txn.failure(), any);
+    };
+    return exceeds(request, exceeds);
 }
 
 MvccStore::Counters& MvccStore::Counters::operator+=(const Counters& other) {

@@ -35,6 +35,7 @@ class TxnResponse;
 namespace kvstore {
 
 class Command;
+class ResponseBudget;
 struct RecordView;
 
 // Checks that need no state: what is wrong with a request whoever looks at it. To be done before it
@@ -75,9 +76,9 @@ class MvccStore {
     std::int64_t compacted_revision() const { return compacted_; }
 
     // Reads. `header.revision` is filled, the rest of headers is the caller's. Compacted and future
-    // revisions are errors.
-    base::Result<etcdserverpb::RangeResponse> range(
-        const etcdserverpb::RangeRequest& request) const;
+    // revisions are errors, and so is a response that exceeds `budget`. A null one has no limit.
+    base::Result<etcdserverpb::RangeResponse> range(const etcdserverpb::RangeRequest& request,
+                                                    ResponseBudget* budget = nullptr) const;
     // Compacted and future revisions are errors; 0, and less as in etcd, is the newest.
     base::Status check_revision(std::int64_t revision) const;
     bool is_newest(std::int64_t revision) const { return revision <= 0 || revision >= revision_; }
@@ -85,15 +86,19 @@ class MvccStore {
     std::optional<std::string> record(std::string_view key, std::int64_t revision) const;
     // The record of the version of `key` with this mod revision; "" when it is a deletion, or gone.
     std::string version(std::string_view key, std::int64_t mod_revision) const;
-    base::Result<etcdserverpb::TxnResponse> read_txn(const etcdserverpb::TxnRequest& request) const;
+    base::Result<etcdserverpb::TxnResponse> read_txn(const etcdserverpb::TxnRequest& request,
+                                                     ResponseBudget* budget = nullptr) const;
 
     // Writes, one revision each when something changes. Nothing is written when they answer an
     // error. The changes are in the database's batch and, as one RevisionEvents, handed to
-    // `on_events`.
-    base::Result<etcdserverpb::PutResponse> put(const etcdserverpb::PutRequest& request);
+    // `on_events`. They do not depend on `budget`. Once that is spent, no further record is read
+    // for the response, which is then incomplete.
+    base::Result<etcdserverpb::PutResponse> put(const etcdserverpb::PutRequest& request,
+                                                ResponseBudget* budget = nullptr);
     base::Result<etcdserverpb::DeleteRangeResponse> delete_range(
-        const etcdserverpb::DeleteRangeRequest& request);
-    base::Result<etcdserverpb::TxnResponse> txn(const etcdserverpb::TxnRequest& request);
+        const etcdserverpb::DeleteRangeRequest& request, ResponseBudget* budget = nullptr);
+    base::Result<etcdserverpb::TxnResponse> txn(const etcdserverpb::TxnRequest& request,
+                                                ResponseBudget* budget = nullptr);
 
     // Restoring: what another store had, oldest first, into one that has nothing later. The key's
     // earlier versions may be missing: they were compacted.
@@ -120,6 +125,9 @@ class MvccStore {
     // As last checkpointed; 0: all of it.
     std::int64_t lease_remaining(std::int64_t id) const;
     std::vector<std::string> lease_keys(std::int64_t id, std::size_t limit = SIZE_MAX) const;
+    // The same keys one by one, until `visit` returns false. It must not write to the store.
+    void visit_lease_keys(std::int64_t id,
+                          const std::function<bool(std::string_view key)>& visit) const;
     std::vector<std::int64_t> leases() const;
 
     // History for watchers: the changes of revisions from `from` (not below the compacted revision)
@@ -133,6 +141,8 @@ class MvccStore {
         std::size_t max_bytes = 1 << 20;   // of these
         std::size_t max_changes = 10'000;  // looked at
         bool with_previous = false;
+        // It stops before a revision whose previous records are larger, even if that is the first.
+        std::size_t max_previous_bytes = SIZE_MAX;
         std::function<bool(std::string_view key)> want;
     };
     std::vector<RevisionEvents> history(const HistoryRequest& request, std::int64_t* next) const;
@@ -144,8 +154,11 @@ class MvccStore {
     // How many keys live.
     std::int64_t keys() const { return keys_; }
     // Whether the command deletes or puts more than `keys` keys, or may: each branch of a
-    // transaction counts. Reads no more than that.
+    // transaction counts. Reads no more than that. Also true if it copies a large stored value.
     bool changes_more_than(const Command& command, std::size_t keys) const;
+    // Whether the values that its puts with `ignore_value` write again exceed `bytes`, in all
+    // branches together. Reads no more than that.
+    bool copies_more_than(const etcdserverpb::TxnRequest& request, std::size_t bytes) const;
 
     // What was done since the start; for metrics. Reads of transactions count, too.
     struct Counters {
@@ -195,8 +208,8 @@ class MvccStore {
               base::Status* ranges) const;
     base::Status check_lease(const etcdserverpb::PutRequest& request) const;
     base::Status check_replaced(const etcdserverpb::PutRequest& request) const;
-    void read_branch(const etcdserverpb::TxnRequest& request, const Plan& plan,
-                     etcdserverpb::TxnResponse* response) const;
+    base::Status read_branch(const etcdserverpb::TxnRequest& request, const Plan& plan,
+                             ResponseBudget* budget, etcdserverpb::TxnResponse* response) const;
 
     Database* db_ = nullptr;
     std::int64_t revision_ = 1;

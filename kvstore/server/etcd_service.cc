@@ -29,7 +29,8 @@ void answer_encoded(net::GrpcCall& call, EncodedRange range) {
         tail.push_back(kCountTag);
         base::append_varint(&tail, static_cast<std::uint64_t>(body.count));
     }
-    if (body.kvs.size() <= 1) {
+    if (body.kvs.empty() ||
+        (body.kvs.size() == 1 && body.kvs[0]->size() <= ResponseMemory::kUncountedBytes)) {
         if (!body.kvs.empty()) head += *body.kvs[0];
         return call.respond_frame(head + tail);
     }
@@ -41,7 +42,9 @@ void answer_encoded(net::GrpcCall& call, EncodedRange range) {
 void range(Node& node, std::shared_ptr<net::GrpcCall> call, pb::RangeRequest request,
            Caller caller) {
     if (!is_plain(request)) {
-        auto done = [call](base::Result<pb::RangeResponse> result) { answer(*call, result); };
+        auto done = [&node, call](base::Result<pb::RangeResponse> result) {
+            answer(*call, result, node);
+        };
         return node.range(std::move(request), std::move(done), std::move(caller));
     }
     auto done = [call](base::Result<EncodedRange> result) {

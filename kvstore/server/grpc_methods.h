@@ -74,11 +74,12 @@ std::string framed(const T& message) {
 }
 
 template <class T>
-void answer(net::GrpcCall& call, const base::Result<T>& result) {
-    if (result)
-        call.respond_frame(framed(*result));
-    else
-        call.fail(result.error());
+void answer(net::GrpcCall& call, const base::Result<T>& result, Node& node) {
+    if (!result) return call.fail(result.error());
+    if (result->ByteSizeLong() <= ResponseMemory::kUncountedBytes)
+        return call.respond_frame(framed(*result));
+    call.respond_frame(std::string(net::kGrpcPrefix, '\0'),
+                       {node.machine().response_memory()->hold(result->SerializeAsString())});
 }
 
 inline base::Error unreadable_message() {
@@ -94,13 +95,13 @@ void unary(GatedService& gated, std::string path, Handle handle) {
         if (!request.ParseFromArray(message.data(), static_cast<int>(message.size())))
             return call->fail(unreadable_message());
         auto& asked = *call;
-        auto resolved = [handle, call = std::move(call), has_leader = gate->knows_leader(),
+        auto resolved = [handle, node = &gate->node(), call = std::move(call), has_leader = gate->knows_leader(),
                          r = std::move(request)](base::Result<Caller> caller) mutable {
             if (!caller) return call->fail(caller.error());
             // A write that waits for a leader must not take effect long after its client has left.
             if (!has_leader) caller->has_left = [call] { return call->closed(); };
-            auto done = [call = std::move(call)](base::Result<Response> result) {
-                answer(*call, result);
+            auto done = [node, call = std::move(call)](base::Result<Response> result) {
+                answer(*call, result, *node);
             };
             if constexpr (std::is_invocable_v<Handle, Request, Done<Response>, Caller>)
                 handle(std::move(r), std::move(done), std::move(*caller));

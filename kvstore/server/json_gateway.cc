@@ -7,6 +7,7 @@
 #include <charconv>
 
 #include "base/bytes.h"
+#include "kvstore/mvcc/response_memory.h"
 #include "kvstore/server/json_codec.h"
 
 namespace kvstore {
@@ -17,15 +18,19 @@ using google::protobuf::MethodDescriptor;
 constexpr std::string_view kJson = "application/json";
 // Answers of more bytes are converted off the loop: 100 MB take a second.
 constexpr std::size_t kMostOnLoop = 256 << 10;
+// A conversion holds the message in one piece, decoded, encoded again, and as growing text.
+constexpr std::size_t kConversionCopies = 8;
 
 // A gRPC call to the method's handler, an HTTP request to the client.
 class JsonExchange final : public net::Exchange {
   public:
     JsonExchange(std::shared_ptr<net::Exchange> inner, const MethodDescriptor& method,
-                 const JsonGateway::Aside& aside, std::size_t max_body)
+                 const JsonGateway::Aside& aside, std::shared_ptr<ResponseMemory> memory,
+                 std::size_t max_body)
         : inner_(std::move(inner)),
           method_(method),
           aside_(aside),
+          memory_(std::move(memory)),
           max_body_(max_body),
           target_(fmt::format("/{}/{}", method.service()->full_name(), method.name())) {}
 
@@ -89,17 +94,26 @@ class JsonExchange final : public net::Exchange {
         std::size_t size = frame->size();
         for (const auto& piece : rest)
             size += piece->size();
-        auto text = std::make_shared<base::Result<std::string>>(std::string());
+        auto text = std::make_shared<base::Result<net::SharedBytes>>(net::SharedBytes());
         // It may be the last to go, on another thread: so it keeps nothing of the exchange.
-        auto convert = [method = &method_, text, frame = std::move(frame), rest = std::move(rest)] {
-            std::string whole = *frame;
-            for (const auto& piece : rest)
-                whole += *piece;
-            *text = text_of(*method, whole);
+        auto convert = [method = &method_, memory = memory_, text, size, frame = std::move(frame),
+                        rest = std::move(rest)] {
+            *text = [&]() -> base::Result<net::SharedBytes> {
+                ResponseBudget budget(memory);
+                if (!budget.take(kConversionCopies * size)) return too_large(*method);
+                std::string whole = *frame;
+                whole.reserve(size);
+                for (const auto& piece : rest)
+                    whole += *piece;
+                TRY(std::string converted, text_of(*method, whole));
+                return memory->hold(std::move(converted));
+            }();
         };
         auto respond = [this, keep = shared_from_this(), text] {
             if (!*text) return answer_error(text->error());
-            inner_->respond(net::Response::of(200, std::move(**text), kJson));
+            auto response = net::Response::of(200, {}, kJson);
+            response.body = std::move(**text);
+            inner_->respond(std::move(response));
         };
         if (size > kMostOnLoop) return aside_(std::move(convert), std::move(respond));
         convert();
@@ -138,6 +152,10 @@ class JsonExchange final : public net::Exchange {
                                              std::string_view frame) {
         return json::from_message(*method.output_type(), frame.substr(net::kGrpcPrefix));
     }
+    static base::Error too_large(const MethodDescriptor& method) {
+        return method.name() == "Range" ? response_too_large()
+                                        : response_too_large_after("the request was executed");
+    }
     static base::Error error_of(const net::Headers& headers) {
         const auto text = headers.get("grpc-status");
         int code = static_cast<int>(base::Code::kUnknown);
@@ -157,6 +175,7 @@ class JsonExchange final : public net::Exchange {
     std::shared_ptr<net::Exchange> inner_;
     const MethodDescriptor& method_;
     const JsonGateway::Aside& aside_;
+    std::shared_ptr<ResponseMemory> memory_;
     std::size_t max_body_;
     std::string target_;
     std::shared_ptr<const net::PeerIdentity> nobody_;
@@ -175,8 +194,12 @@ void refuse(net::Exchange& exchange, const base::Error& error) {
 
 }  // namespace
 
-JsonGateway::JsonGateway(net::GrpcService& service, Aside aside, std::size_t max_body)
-    : methods_(service.handlers()), aside_(std::move(aside)), max_body_(max_body) {}
+JsonGateway::JsonGateway(net::GrpcService& service, Aside aside,
+                         std::shared_ptr<ResponseMemory> memory, std::size_t max_body)
+    : methods_(service.handlers()),
+      aside_(std::move(aside)),
+      memory_(std::move(memory)),
+      max_body_(max_body) {}
 
 bool JsonGateway::serves(std::string_view path) {
     return json::method_of(path) != nullptr;
@@ -187,7 +210,7 @@ base::Awaitable<void> JsonGateway::serve(std::shared_ptr<net::Exchange> exchange
     const auto* method = json::method_of(path);
     if (method == nullptr || exchange->method() != "POST")
         co_return refuse(*exchange, base::unimplemented("Method Not Allowed"));
-    auto call = std::make_shared<JsonExchange>(exchange, *method, aside_, max_body_);
+    auto call = std::make_shared<JsonExchange>(exchange, *method, aside_, memory_, max_body_);
     if (!methods_.wants_whole_body(*call)) {
         co_await methods_.on_exchange(call);
         co_return;

@@ -13,6 +13,8 @@
 
 namespace kvstore {
 
+class ResponseMemory;
+
 class JsonGateway {
   public:
     // Runs its first argument off the loop, then the second on it.
@@ -20,7 +22,7 @@ class JsonGateway {
         std::function<void(base::UniqueFunction<void()> work, base::UniqueFunction<void()> then)>;
 
     // All methods are in `service`, which outlives it. `aside`: for large answers.
-    JsonGateway(net::GrpcService& service, Aside aside,
+    JsonGateway(net::GrpcService& service, Aside aside, std::shared_ptr<ResponseMemory> memory,
                 std::size_t max_body = std::size_t{4} << 20);
     // True for a path of the gateway.
     static bool serves(std::string_view path);
@@ -29,6 +31,7 @@ class JsonGateway {
   private:
     net::ServerHandlers methods_;
     Aside aside_;
+    std::shared_ptr<ResponseMemory> memory_;
     std::size_t max_body_;
 };
 

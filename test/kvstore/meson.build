@@ -6,7 +6,7 @@ kvstore_core_test = executable('kvstore_core_test', joined ? run_command(join, s
   dependencies: [kv_core_dep, dep_leveldb, dep_gtest])
 test('kvstore_core', kvstore_core_test, suite: 'unit', protocol: 'gtest', timeout: 180)
 sources = files(
-  'machine_aside_test.cc', 'machine_auth_test.cc', 'machine_format_test.cc', 'machine_install_test.cc', 'machine_leases_test.cc', 'json_codec_test.cc',
+  'machine_aside_test.cc', 'machine_auth_test.cc', 'machine_format_test.cc', 'machine_install_test.cc', 'machine_leases_test.cc', 'machine_responses_test.cc', 'json_codec_test.cc',
   'hash_check_test.cc', 'kine_test.cc', 'remote_client_test.cc', 'state_guard_test.cc', 'tokens_test.cc')
 kvstore_server_test = executable('kvstore_server_test', joined ? run_command(join, sources, check: true).stdout().strip().split('\n') : sources,
   dependencies: [kv_server_dep, kv_node_dep, kv_host_dep, dep_gtest])

@@ -63,6 +63,25 @@ TEST_F(WatchHubTest, SyncedWatchersGetWhatTheirKeysAndRangesTouch) {
     EXPECT_EQ(all.text, "+a +b -a! +c");
 }
 
+TEST_F(WatchHubTest, ARevisionWithTooManyPreviousBytesCancelsOnlyTheWatchersThatWantThem) {
+    hub_.max_previous_bytes = 2500;
+    for (const char* key : {"a", "b", "c", "d", "e"})
+        put(key, std::string(1000, 'x'));
+    events_.clear();
+    Sink with_previous, without, of_one_key;
+    watch(&with_previous, "a", "z");
+    hub_.add({.key = "a", .range_end = "z"}, &without);
+    watch(&of_one_key, "e");
+    put("f", "1");
+    del("a", "z");
+    flush();
+    pump();
+    EXPECT_EQ(with_previous.text, "+f");
+    EXPECT_EQ(with_previous.compacted_at, store_->revision() + 1);
+    EXPECT_EQ(std::ranges::count(without.text, '-'), 6);
+    EXPECT_EQ(of_one_key.text, "-e!");
+}
+
 TEST_F(WatchHubTest, AWatcherThatIsNotReadyReadsOnFromHistoryAndLosesNothing) {
     Sink slow;
     const auto id = watch(&slow, "a", "z");
