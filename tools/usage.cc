@@ -165,6 +165,24 @@ std::string whole_name(const CLI::App& app, char between) {
                             : app.get_name();
 }
 
+std::vector<std::string> split_empty_values(const CLI::App& command,
+                                            const std::vector<std::string>& words) {
+    std::vector<std::string> out;
+    for (const std::string& word : words) {
+        const std::string name = word.substr(0, word.find('='));
+        const CLI::Option* flag = name.starts_with("--") && word == name + "="
+                                      ? command.get_option_no_throw(name)
+                                      : nullptr;
+        if (flag == nullptr)
+            out.push_back(word);
+        else if (flag->get_items_expected_min() > 0)
+            out.insert(out.end(), {name, ""});
+        else
+            throw CLI::ValidationError(name, R"(expected true or false, not "")");
+    }
+    return out;
+}
+
 int print_usage_error(std::string_view command, std::string_view problem) {
     fmt::print(stderr, "{0}: {1}\nRun {0} --help for its usage and examples.\n", command, problem);
     return kUsageError;

@@ -6,6 +6,7 @@
 #include <span>
 #include <string>
 #include <string_view>
+#include <vector>
 
 namespace CLI {
 class App;
@@ -34,6 +35,12 @@ void add_examples(CLI::App& app, std::string_view examples);
 
 // The program's name and those of the commands down to `app`, as in "coxctl token create".
 std::string whole_name(const CLI::App& app, char between = ' ');
+
+// `words` for command.parse(), with the value of each --NAME= as a word of its own. CLI11 would
+// turn such a switch on, and give any other flag the next word. Throws CLI::ValidationError for a
+// switch.
+std::vector<std::string> split_empty_values(const CLI::App& command,
+                                            const std::vector<std::string>& words);
 
 // Prints "COMMAND: PROBLEM" and how to get help on standard error. Returns kUsageError.
 int print_usage_error(std::string_view command, std::string_view problem);

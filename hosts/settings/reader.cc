@@ -127,7 +127,8 @@ base::Status SettingReader::apply() const {
     for (const SettingDeclaration& setting : table_.all()) {
         const auto found = given_.find(setting.name);
         if (found == given_.end()) continue;
-        const auto done = apply(setting, found->second.values);
+        const Texts& values = found->second.values;
+        const auto done = apply(setting, is_strict() ? values : stored_values(&setting, values));
         const Scope scope = setting.traits.scope;
         const bool is_essential = scope == Scope::kCluster || scope == Scope::kHost;
         if (!done && (is_essential || is_strict())) return at(found->second.origin, done.error());

@@ -40,6 +40,12 @@ std::string shown_value(const SettingDeclaration* setting, const std::string& te
     return (is_secret && !text.empty()) || has_credentials ? "CLASSIFIED" : text;
 }
 
+Texts stored_values(const SettingDeclaration* setting, Texts values) {
+    if (setting == nullptr || values != Texts{""}) return values;
+    if (setting->value.shape == Binding::Shape::kSwitch) return {"true"};
+    return setting->value.type == "INT" || setting->value.type == "SIZE" ? Texts{"0"} : values;
+}
+
 namespace binding {
 
 namespace {
@@ -51,12 +57,11 @@ base::Error unexpected(std::string_view expected, const std::string& text) {
     return base::invalid_argument(fmt::format("expected {}, not {:?}", expected, text));
 }
 
-// An empty text is 0.
 std::optional<std::int64_t> parse_number(const std::string& text) {
     char* end = nullptr;
     errno = 0;
     const std::int64_t value = std::strtoll(text.c_str(), &end, 0);
-    if (errno != 0 || end != text.data() + text.size()) return std::nullopt;
+    if (text.empty() || errno != 0 || end != text.data() + text.size()) return std::nullopt;
     return value;
 }
 
@@ -138,7 +143,7 @@ Binding one_of(std::string& field, Texts choices) {
 
 Binding toggle(bool& field) {
     const auto read = [&field](const Texts& texts) -> base::Status {
-        constexpr std::string_view kOn[] = {"true", "t", "yes", "y", "on", "enable", "+", ""};
+        constexpr std::string_view kOn[] = {"true", "t", "yes", "y", "on", "enable", "+"};
         constexpr std::string_view kOff[] = {"false", "f", "no", "n", "off", "disable", "-"};
         const std::string word = base::to_lower(texts[0]);
         const auto number = parse_number(word);

@@ -113,6 +113,10 @@ base::Result<Spec> spec_from_lines(const std::vector<std::string>& lines) {
         TRY(Spec one, parse_spec(line, "the cluster's settings"));
         out.merge(one);
     }
+    for (auto& [key, values] : out) {
+        const bool is_negated = key.starts_with("no-");
+        values = stored_values(server_setting(key.substr(is_negated ? 3 : 0)), std::move(values));
+    }
     return out;
 }
 

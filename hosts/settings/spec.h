@@ -25,7 +25,7 @@ using Spec = std::map<std::string, std::vector<std::string>>;
 
 // InvalidArgument names `source` and the line.
 base::Result<Spec> parse_spec(std::string_view text, std::string_view source);
-// From and to Keyring::settings.
+// From and to Keyring::settings. New input must pass check_settings_text() first.
 base::Result<Spec> spec_from_lines(const std::vector<std::string>& lines);
 std::vector<std::string> spec_lines(const Spec& spec);
 // YAML for people, which parse_spec() reads back.

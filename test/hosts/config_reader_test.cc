@@ -4,6 +4,8 @@
 #include <gtest/gtest.h>
 
 #include "base/file.h"
+#include "base/seal.h"
+#include "hosts/keys/host_files.h"
 #include "hosts/settings/hazards.h"
 #include "hosts/system/temporary_directory.h"
 #include "hosts/worker/worker_config.h"
@@ -83,14 +85,43 @@ TEST(ConfigReader, ATypoStopsCoxctlOnlyInAnEssentialSetting) {
     EXPECT_FALSE(parse_config("emulated-version: ten", "f"));
 }
 
-TEST(ConfigReader, EmptyValuesMeanWhatTheyDidInEarlierReleases) {
-    const char* text = "vip-patience: ''\naudit-log-maxage: ''\nauto-tls: ''\ncontrollers: ''";
-    EXPECT_EQ(error_in(text), "");
-    const Config config = config_in(text);
-    EXPECT_EQ(config.store.vip_patience, 540ms);
-    EXPECT_EQ(config.api.audit.max_age_days, 0U);
-    EXPECT_TRUE(config.store.auto_tls);
-    EXPECT_THAT(config.controllers.selection, IsEmpty());
+TEST(ConfigReader, NoSwitchOrNumberMayBeEmpty) {
+    Config config;
+    const SettingTable table = declare_settings(config, subcommand::kServer);
+    for (const SettingDeclaration& setting : table.all()) {
+        if (stored_values(&setting, {""}) == Texts{""}) continue;
+        EXPECT_THAT(error_in(setting.name + ": ''"), HasSubstr("f.yaml:1: ")) << setting.name;
+    }
+    EXPECT_EQ(error_in("insecure: ''"), "f.yaml:1: --insecure: expected true or false, not \"\"");
+    EXPECT_THAT(error_in("no-anonymous-auth: ''"), HasSubstr("expected true or false"));
+    EXPECT_THAT(error_in("snapshot-keep: ''"), HasSubstr("expected a whole number"));
+    EXPECT_EQ(error_in("vip-patience: ''\ncontrollers: ''\nsnapshot-schedule: ''"), "");
+}
+
+TEST(ConfigReader, EmptyValuesOfAStoredSpecificationKeepTheirMeaning) {
+    const auto directory = make_temporary_directory().value();
+    const hosts::HostFiles files(*directory);
+    hosts::Keyring keyring = hosts::make_keyring({}).value();
+    keyring.settings = {"network-policy: \"\"", "audit-log-maxage: ''", "no-anonymous-auth: ''"};
+    const std::string key(base::kSealKeyBytes, 'k'), file = files.path("config.yaml");
+    ASSERT_TRUE(files.write_cluster_key(key));
+    ASSERT_TRUE(files.write_keyring(hosts::seal_keyring(keyring, key).value()));
+    EXPECT_EQ(spec_text(spec_from_lines(keyring.settings).value()),
+              "audit-log-maxage: 0\nnetwork-policy: true\nno-anonymous-auth: true\n");
+
+    const auto start_with = [&](const std::string& lines) -> base::Result<Config> {
+        TRY_VOID(base::write_file_atomic(file, "host-dir: " + *directory + "\n" + lines));
+        ConfigReader reader(subcommand::kServer, "server");
+        TRY_VOID(reader.add_config_file(file));
+        TRY_VOID(reader.apply());
+        return std::move(reader.config);
+    };
+    const auto config =
+        start_with("network-policy: ''\nno-anonymous-auth: ''\naudit-log-maxage: ''");
+    ASSERT_TRUE(config) << config.error().message;
+    EXPECT_TRUE(config->workers.enforces_network_policy);
+    EXPECT_FALSE(config->api.anonymous);
+    EXPECT_FALSE(start_with("unsafe-no-fsync: ''"));
 }
 
 TEST(SettingTable, EachDefaultReadsBackAndEachSettingIsComplete) {

@@ -3,6 +3,7 @@
 import functools
 import json
 import os
+import pathlib
 import re
 import shlex
 import subprocess
@@ -48,6 +49,26 @@ def unknown_keys_of_the_configuration_are_named():
         with open(path, "w") as f:
             f.write("insecure: true\nheartbeat-ms: soon\n")
         refused([COXSWAIN, "server", "--config", path], "heartbeat-ms")
+
+
+def an_empty_switch_is_an_error() -> None:
+    with tempfile.TemporaryDirectory() as directory:
+        config, etcd = pathlib.Path(directory, "c.yaml"), pathlib.Path(directory, "etcd")
+        etcd.symlink_to(COXSWAIN)
+        config.write_text('unsafe-no-fsync: ""\n')
+        for command in (
+            [COXSWAIN, "store", "--config", config],
+            [COXSWAIN, "store", "--unsafe-no-fsync="],
+            [COXSWAIN, "server", "--no-anonymous-auth="],
+            [COXSWAIN, "server", "--anonymous-auth="],
+            [etcd, "--config-file", config],
+            [COXCTL, "del", "k", "--prefix="],
+            [COXCTL, "init", "--dry-run", "--dir", directory + "/host", "--set", 'unsafe-no-fsync: ""'],
+        ):
+            code, text = run(*command, check=False, timeout=20)
+            equal((code != 0, "expected true or false" in text), (True, True), f"{command}: {text}")
+    # The next flag is not its value.
+    refused([COXSWAIN, "store", "--snapshot-keep=", "--insecure"], 'expected a whole number, not ""')
 
 
 def a_directory_with_something_in_it_is_left_alone():
@@ -211,6 +232,7 @@ def status_is_a_table_on_a_terminal() -> None:
 
 
 main([coxctl_helps_with_slips, slips_have_one_form_and_one_exit_code, each_command_has_a_valid_example, help_fits_the_terminal, members_are_completed,
+      an_empty_switch_is_an_error,
       bad_flags_are_named, unknown_keys_of_the_configuration_are_named, a_directory_with_something_in_it_is_left_alone,
       status_is_a_table_on_a_terminal, another_process_with_a_members_old_pid_is_left_alone, every_address_is_a_place_to_listen_and_none_to_be_found_at,
       a_health_port_does_not_take_the_port_of_a_member_that_is_down, help_tells_every_command])

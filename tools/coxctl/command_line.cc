@@ -7,6 +7,7 @@
 #include <optional>
 
 #include "net/http.h"
+#include "tools/usage.h"
 
 namespace tools {
 
@@ -268,7 +269,8 @@ std::vector<std::string> arrange_command_line(CLI::App& app, const Words& words)
     };
     // A group reports its first unknown word, which should be the mistyped command.
     if (command.get_require_subcommand_min() > 0) append(std::exchange(operands, {}));
-    std::ranges::for_each(reading.flags, append);
+    for (const Words& flag : reading.flags)
+        append(flag.size() == 1 ? split_empty_values(command, flag) : flag);
     if (!reading.unfinished.empty()) return append({reading.unfinished}), out;
     if (positionals.room > 0 && !is_group)
         operands.insert(operands.begin(), "--");

@@ -156,7 +156,7 @@ base::Status check_settings(const std::vector<std::string>& settings) {
         if (!seen.insert(key).second)
             return base::invalid_argument("--set specifies " + key + " twice");
     }
-    return {};
+    return check_settings_text(fmt::to_string(fmt::join(settings, "\n")), "--set");
 }
 
 base::Result<hosts::Keyring> first_keyring(const MasterHost& host) {

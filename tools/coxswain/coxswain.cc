@@ -475,7 +475,8 @@ int main(int argc, char** argv) {
         auto arguments = reader.upstream().adapt(std::span(g_command_line).subspan(2));
         if (!arguments) return tools::print_usage_error(app.get_name(), arguments.error().message);
         try {
-            app.parse(std::vector(arguments->rbegin(), arguments->rend()));
+            const auto words = tools::split_empty_values(app, *arguments);
+            app.parse(std::vector(words.rbegin(), words.rend()));
         } catch (const CLI::ParseError& error) {
             tools::format_help(app);
             tools::add_examples(app, tools::kCoxswainExamples);

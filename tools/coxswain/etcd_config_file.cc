@@ -99,9 +99,11 @@ struct EtcdFileReader {
 
     base::Status add(const std::string& key, const std::string& flag, const json::value& value) {
         const auto text = flag_text(flag, value);
-        if (text && text->empty()) return {};
+        const upstream::FlagInfo* info = upstream::find_flag(upstream::Component::kEtcd, flag);
+        const bool is_switch = info != nullptr && info->type == upstream::ValueType::kBool;
+        if (text && text->empty() && !is_switch) return {};
         const bool is_command = flag == "help" || flag == "version" || flag == "config-file";
-        if (is_command || upstream::find_flag(upstream::Component::kEtcd, flag) == nullptr)
+        if (is_command || info == nullptr)
             unknown_keys.push_back(key);
         else if (text)
             arguments.push_back(fmt::format("--{}={}", flag, *text));

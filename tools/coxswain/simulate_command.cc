@@ -129,7 +129,8 @@ int run_simulate(int argc, char** argv) {
     simulate::Command command;
     add_flags(app, command);
     try {
-        app.parse(argc, argv);
+        const auto words = split_empty_values(app, {argv + 1, argv + argc});
+        app.parse(std::vector(words.rbegin(), words.rend()));
     } catch (const CLI::ParseError& error) {
         format_help(app);
         add_examples(app, kCoxswainExamples);

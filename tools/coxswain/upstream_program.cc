@@ -19,6 +19,7 @@
 #include "net/pki.h"
 #include "scheduler/configuration.h"
 #include "tools/coxswain/etcd_program.h"
+#include "tools/usage.h"
 
 namespace tools {
 namespace {
@@ -152,7 +153,8 @@ base::Result<bool> UpstreamProgram::configure(std::span<const std::string> argum
         fmt::print("Kubernetes {}\n", api::kKubernetesVersion);
     if (translated.wants_help || translated.wants_version) return false;
     try {
-        app.parse(std::vector(translated.arguments.rbegin(), translated.arguments.rend()));
+        words = split_empty_values(app, translated.arguments);
+        app.parse(std::vector(words.rbegin(), words.rend()));
     } catch (const CLI::ParseError& error) {
         return base::invalid_argument(error.what());
     }
