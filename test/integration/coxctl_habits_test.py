@@ -6,6 +6,7 @@ import contextlib
 import itertools
 import json
 import os
+import random
 import re
 import select
 import shlex
@@ -65,6 +66,7 @@ def comparable(text: str, leases: dict[str, str]) -> str:
     for name, value in leases.items():
         text = re.sub(f"0*{value}|{int(value, 16)}", name, text)
     text = re.sub(r'"(cluster_id|member_id|raft_term)":\d+,?|"(ClusterID|MemberID|RaftTerm)" : \d+\n', "", text)
+    text = re.sub(r'"Response([A-Z]\w+)"', lambda old: f'"response_{old[1].lower()}"', text)  # of etcdctl 3.4
     return re.sub(r'remaining\(\d+s\)|"ttl":\d+', "", text)
 
 
@@ -79,7 +81,7 @@ def etcdctls_script_prints_the_same() -> None:
     clients = {COXCTL: (store, {}), "etcdctl": (twin, {})}
     differences, count = [], 0
     for line in (SOURCE / "test/data/etcdctl.txt").read_text().splitlines():
-        found = re.fullmatch(r"(~ )?(?:(\w+)= )?((?:get|put|del|lease|user|role|auth)\b.*?)(?: <<(.*))?", line)
+        found = re.fullmatch(r"(~ )?(?:(\w+)= )?((?:get|put|del|txn|lease|user|role|auth)\b.*?)(?: <<(.*))?", line)
         if not found or line in stricter:
             continue
         is_loose, lease, command, stdin = found.groups()
@@ -87,7 +89,8 @@ def etcdctls_script_prints_the_same() -> None:
         for program, (server, leases) in clients.items():
             words = [leases.get(word[1:], word) if word.startswith("$") else word for word in shlex.split(command)]
             words = ["--endpoints", server.client, *([] if "-w" in words else ["-w", "simple"]), *words]
-            done = subprocess.run([program, *words], input=(stdin or "").encode(), capture_output=True, timeout=60)
+            script = (stdin or "").replace("\\n", "\n").encode()
+            done = subprocess.run([program, *words], input=script, capture_output=True, timeout=60)
             text = done.stdout.decode(errors="replace")
             if lease:
                 leases[lease] = f"{json.loads(text)['ID']:x}" if "json" in words else text.split()[1].lstrip("0")
@@ -98,7 +101,108 @@ def etcdctls_script_prints_the_same() -> None:
     if differences:
         raise Failure("\n".join(differences))
     equal(count > 140, True, count)
+
+
+def random_transaction(pick: random.Random, lease: str, recent: int) -> list[list[str]]:
+    """Its three lists, in forms that all releases of etcdctl understand."""
+    keys = ["t/a", "t/a b", 't/"q"', "t/é", "t/(=)", "t/\\", "t/a/1"]
+    values = ["", "1", "10", "two words", '{"a":1}', "a\n\tb\x01c", "it's", "[a,b]", "\\n", "é"]
+
+    def quoted(text: str) -> str:
+        escapes = [lambda c: json.dumps(c, ensure_ascii=False)[1:-1], lambda c: f"\\u{ord(c):04x}"]
+        escapes += [lambda c, form=form: "".join(map(form.format, c.encode())) for form in (r"\x{:02x}", r"\{:03o}")]
+        return '"' + "".join(pick.choices(escapes, [9, 1, 1, 1])[0](c) for c in text) + '"'
+
+    def word(text: str) -> str:
+        return text if re.fullmatch(r"\S+", text) and pick.random() < 0.5 else quoted(text)
+
+    def flags(*choices: str) -> str:
+        return " ".join(choice for choice in choices if pick.random() < 0.3)
+
+    def comparison() -> str:
+        target = pick.choice(["value", "val", "version", "ver", "create", "c", "mod", "m"])
+        value = pick.choice(values) if target.startswith("val") else str(pick.choice([0, 1, 2, recent]))
+        return f"{target}({quoted(pick.choice(keys))}) {pick.choice(['=', '!=', '<', '>'])} {quoted(value)}"
+
+    def operation(key: str) -> str:
+        span = word(key) + pick.choice(["", "", " --prefix", " t/b"])
+        return pick.choice(
+            [
+                *2 * [f"put {flags('--prev-kv')} {word(key)} {word(pick.choice(values))} {flags('--lease=' + lease)}"],
+                f"put {word(key)} {flags('--prev-kv')} --ignore-value",
+                f"get {span} {flags('--keys-only', '--limit 2', '--order=DESCEND', '--print-value-only')}",
+                f"del {span} {flags('--prev-kv')}",
+            ]
+        )
+
+    operations = [[operation(key) for key in pick.sample(keys, pick.randint(0, 3))] for _ in range(2)]
+    return [[comparison() for _ in range(pick.randint(0, 2))], *operations]
+
+
+def transactions_do_what_etcdctls_do() -> None:
+    """Both datastores have had the same history, so their revisions are equal too."""
+    seed = int(os.environ.get("COXSWAIN_SEED", "1"))
+    pick, outcomes = random.Random(seed), set()
+    for server in (store, twin):
+        run("curl", "-sf", f"http://{server.client}/v3/lease/grant", "-d", '{"ID": 2748, "TTL": 600}')
+    start = revision()
+    for number in range(60):
+        lists = random_transaction(pick, "abc", start + number // 3)
+        script = "".join("".join(line + "\n" for line in one) + "\n" for one in lists)
+        flags = [f"{flag}={line}" for flag, one in zip(("--if", "--then", "--else"), lists) for line in one]
+        ours = [COXCTL, "--endpoints", store.client, "txn", *(pick.random() < 0.5 and [*flags, "-w", "simple"] or [])]
+        results = []
+        for command in (ours, ["etcdctl", "--endpoints", twin.client, "txn"]):
+            done = subprocess.run(command, input=script.encode(), capture_output=True, timeout=60)
+            results.append((done.returncode == 0, done.stdout))
+        equal(results[0], results[1], f"COXSWAIN_SEED={seed}: {ours}\n{script}")
+        outcomes.add(results[0][1][:7])
+    equal(outcomes >= {b"SUCCESS", b"FAILURE"}, True, outcomes)
+    states = [run(COXCTL, "--endpoints", one.client, "get", "t/", "--prefix", "-o", "json") for one in (store, twin)]
+    equal(states[0], states[1])
     twin.stop()
+
+
+def transactions_reject_what_they_do_not_understand() -> None:
+    lease = coxctl("lease", "grant", "600").split()[1]
+    coxctl("txn", "--then", f"put held 'a b' --lease={lease}")
+    for holds in (f"lease(held) = {lease}", f'lease("held") = "{lease}"', "held='a b'", "ver(`held`)>0"):
+        equal(coxctl("txn", "--if", holds), "SUCCESS\n", holds)
+    before = revision()
+    for comparison, cause in {
+        "n <= 3": 'not "<="',
+        "k == v": 'not "=="',
+        "k =": "the value is missing",
+        "k = 1 && n = 2": 'unexpected "&& n = 2"',
+        "version() = 0": "the key is missing",
+        'version("k) = 0': 'the closing " is missing',
+        'version(\\"k\\") = 0': "the key is missing",
+        "version(“k”) = 0": "is not a quote",
+        "version(a b) = 0": "expected )",
+        'size("k") = "0"': '"size" is not one of',
+        'mod("k") = "1x"': "1x is not a number",
+        'value("k") = "\\d"': "invalid escape",
+    }.items():
+        rejected(coxctl("txn", "--if", comparison, "--then", "put k v", "--else", "put k v", check=False), cause)
+    for operation, cause in {
+        "put k two words": 'unexpected "words"',
+        "put k": "the value is missing",
+        "put k v --leas=1": 'unexpected "--leas=1"',
+        "put k v --lease=": "expected a lease ID",
+        'put k "a"b': "expected a space",
+        "del --prefix": "key is required",
+        "del a b --prefix": "excludes",
+        "delete k": "must begin with",
+    }.items():
+        rejected(coxctl("txn", "--then", operation, check=False), cause)
+    for script, cause in {
+        "": "ends early",
+        "\nput k v\n": "ends early",
+        "put k v\n\n\n\n": "line 1: expected one of the operators",
+        "\n\nput k v\n\nput k w\n": "line 5 follows the end",
+    }.items():
+        rejected(coxctl("txn", stdin=script, check=False), cause)
+    equal(revision(), before)
 
 
 def later_flags_of_etcdctl() -> None:
@@ -362,6 +466,8 @@ def etcd_is_a_server_too() -> None:
 main(
     [
         etcdctls_script_prints_the_same,
+        transactions_do_what_etcdctls_do,
+        transactions_reject_what_they_do_not_understand,
         later_flags_of_etcdctl,
         flags_stand_anywhere,
         variables_select_the_datastore,

@@ -21,6 +21,7 @@ struct KeyRange {
         auto* last = command->add_option("range-end", end, "End of the range (exclusive).");
         auto* prefix = command->add_flag("--prefix", is_prefix,
                                          "Select all keys that have the given key as a prefix.");
+        prefix->excludes(last);
         command->add_flag("--from-key", is_from_key, "Select the given key and all keys after it.")
             ->excludes(prefix)
             ->excludes(last);

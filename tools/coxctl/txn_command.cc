@@ -1,109 +1,132 @@
 // `coxctl txn`.
 
+#include <fmt/format.h>
+#include <unistd.h>
+
 #include <CLI/CLI.hpp>
+#include <array>
 #include <boost/json.hpp>
-#include <charconv>
-#include <sstream>
+#include <iostream>
 
 #include "base/ascii.h"
 #include "kvstore/proto/rpc.pb.h"
 #include "tools/coxctl/commands.h"
 #include "tools/coxctl/responses.h"
 #include "tools/coxctl/store_client.h"
+#include "tools/coxctl/txn_text.h"
 
 namespace tools {
 
 namespace {
 
-// `key = value`, `mod(key) > 3`, `version(key) = 0`, `create(key) = 5`, `lease(key) = 0`.
-base::Result<pb::Compare> parse_compare(std::string text) {
-    pb::Compare out;
-    const auto op = text.find_first_of("=<>!");
-    if (op == std::string::npos)
-        return base::invalid_argument("--if \"" + text +
-                                      "\": expected one of the operators = != < >");
-    const bool unequal = text[op] == '!' && op + 1 < text.size() && text[op + 1] == '=';
-    out.set_result(unequal           ? pb::Compare::NOT_EQUAL
-                   : text[op] == '=' ? pb::Compare::EQUAL
-                   : text[op] == '<' ? pb::Compare::LESS
-                                     : pb::Compare::GREATER);
-    const std::string left(base::trim(text.substr(0, op), " "));
-    const std::string right(base::trim(text.substr(op + (unequal ? 2 : 1)), " "));
-    const auto open = left.find('(');
-    if (open == std::string::npos || left.back() != ')') {
-        out.set_target(pb::Compare::VALUE);
-        out.set_key(left);
-        out.set_value(right);
-        return out;
-    }
-    const std::string what = left.substr(0, open);
-    out.set_key(left.substr(open + 1, left.size() - open - 2));
-    std::int64_t number = 0;
-    const auto [end, ec] = std::from_chars(right.data(), right.data() + right.size(), number);
-    if (ec != std::errc() || end != right.data() + right.size())
-        return base::invalid_argument("--if \"" + text + "\": " + right + " is not a number");
-    if (what == "mod") {
-        out.set_target(pb::Compare::MOD);
-        out.set_mod_revision(number);
-    } else if (what == "create") {
-        out.set_target(pb::Compare::CREATE);
-        out.set_create_revision(number);
-    } else if (what == "version") {
-        out.set_target(pb::Compare::VERSION);
-        out.set_version(number);
-    } else if (what == "lease") {
-        out.set_target(pb::Compare::LEASE);
-        out.set_lease(number);
+// One of the three lists of a transaction.
+struct TxnPart {
+    const char* flag;
+    const char* prompt;  // etcdctl's
+    std::vector<std::string> given{};
+};
+
+struct TxnFlags {
+    std::array<TxnPart, 3> parts{{{"--if", "compares"},
+                                  {"--then", "success requests (get, put, del)"},
+                                  {"--else", "failure requests (get, put, del)"}}};
+    bool is_interactive = false;
+};
+
+// `part` is an index of TxnFlags::parts.
+base::Status add_to_txn(std::size_t part, std::string_view text, pb::TxnRequest* out) {
+    if (part == 0) {
+        TRY(*out->add_compare(), parse_comparison(text));
     } else {
-        return base::invalid_argument("--if \"" + text + "\": " + what +
-                                      " is not one of mod, create, version, lease");
+        TRY(*(part == 1 ? out->add_success() : out->add_failure()), parse_txn_operation(text));
+    }
+    return {};
+}
+
+base::Result<pb::TxnRequest> transaction_of_flags(const TxnFlags& flags) {
+    pb::TxnRequest out;
+    for (std::size_t part = 0; const TxnPart& one : flags.parts) {
+        for (const std::string& text : one.given)
+            TRY_VOID(
+                in_context(add_to_txn(part, text, &out), fmt::format("{} '{}'", one.flag, text)));
+        ++part;
     }
     return out;
 }
 
-// `put key value`, `get key`, `del key`.
-base::Result<pb::RequestOp> parse_op(const std::string& text) {
-    std::istringstream words(text);
-    std::string verb, key, value;
-    words >> verb >> key;
-    std::getline(words >> std::ws, value);
-    pb::RequestOp out;
-    if (key.empty()) return base::invalid_argument("operation \"" + text + "\" has no key");
-    if (verb == "put") {
-        out.mutable_request_put()->set_key(key);
-        out.mutable_request_put()->set_value(value);
-    } else if (verb == "get") {
-        out.mutable_request_range()->set_key(key);
-    } else if (verb == "del") {
-        out.mutable_request_delete_range()->set_key(key);
-    } else {
-        return base::invalid_argument("operation \"" + text + "\" must begin with put, get or del");
+// An empty line ends each list, so that input that was cut short is never applied.
+base::Result<pb::TxnRequest> transaction_of_input(const TxnFlags& flags) {
+    constexpr const char* kForm =
+        "expected the comparisons, the operations on success and those on failure, each followed "
+        "by one empty line";
+    const bool is_typed = flags.is_interactive || ::isatty(STDIN_FILENO) == 1;
+    pb::TxnRequest out;
+    int number = 0;
+    std::string line;
+    const auto read_line = [&] {
+        ++number;
+        if (!std::getline(std::cin, line)) return false;
+        line = std::string(base::trim(line, " \t\r"));
+        return true;
+    };
+    const auto where = [&] { return fmt::format("standard input, line {}", number); };
+    for (std::size_t part = 0; const TxnPart& one : flags.parts) {
+        if (is_typed) fmt::print(flags.is_interactive ? stdout : stderr, "{}:\n", one.prompt);
+        (void)std::fflush(stdout);
+        while (read_line() && !line.empty())
+            TRY_VOID(in_context(add_to_txn(part, line, &out), where()));
+        if (!std::cin)
+            return base::invalid_argument(fmt::format("standard input ends early: {}", kForm));
+        ++part;
     }
+    while (!is_typed && read_line())
+        if (!line.empty())
+            return base::invalid_argument(
+                fmt::format("{} follows the end of the transaction: {}", where(), kForm));
     return out;
 }
 
-base::Status txn(const std::vector<std::string>& ifs, const std::vector<std::string>& thens,
-                 const std::vector<std::string>& elses) {
-    pb::TxnRequest request;
-    for (const auto& word : ifs) {
-        TRY(*request.add_compare(), parse_compare(word));
-    }
-    for (const auto& word : thens) {
-        TRY(*request.add_success(), parse_op(word));
-    }
-    for (const auto& word : elses) {
-        TRY(*request.add_failure(), parse_op(word));
-    }
-    TRY(auto response, call(request));
+json::object operation_json(const pb::ResponseOp& response) {
+    json::object out;
+    if (response.has_response_put()) out["put"] = "OK";
+    if (response.response_put().has_prev_kv())
+        out["prev_kv"] = kv_json(response.response_put().prev_kv());
+    const pb::DeleteRangeResponse& deletion = response.response_delete_range();
+    if (response.has_response_delete_range()) out["deleted"] = deletion.deleted();
+    if (!deletion.prev_kvs().empty()) out["prev_kvs"] = kvs_json(deletion.prev_kvs());
+    const pb::RangeResponse& range = response.response_range();
+    if (response.has_response_range()) out["kvs"] = kvs_json(range.kvs());
+    if (range.count() != range.kvs_size()) out["count"] = range.count();
+    return out;
+}
+
+// As etcdctl prints it.
+std::string operation_text(const pb::ResponseOp& response) {
+    const pb::PutResponse& put = response.response_put();
+    if (response.has_response_put())
+        return "OK\n" + (put.has_prev_kv() ? kv_text(put.prev_kv()) : "");
+    const pb::DeleteRangeResponse& deletion = response.response_delete_range();
+    const pb::RangeResponse& range = response.response_range();
+    const bool is_get = response.has_response_range();
+    std::string out = is_get ? "" : fmt::format("{}\n", deletion.deleted());
+    for (const auto& kv : is_get ? range.kvs() : deletion.prev_kvs())
+        out += kv_text(kv);
+    // After --count-only.
+    return out.empty() && range.count() > 0 ? fmt::format("{}\n", range.count()) : out;
+}
+
+base::Status run_txn(const TxnFlags& flags) {
+    const bool reads_input =
+        std::ranges::all_of(flags.parts, [](const TxnPart& one) { return one.given.empty(); });
+    TRY(const pb::TxnRequest txn,
+        reads_input ? transaction_of_input(flags) : transaction_of_flags(flags));
+    TRY(const auto response, call(txn));
+    const bool as_etcdctl = reads_input || !etcdctl_flags().write_out.empty();
     json::array responses;
     std::string text = response.succeeded() ? "SUCCESS\n" : "FAILURE\n";
-    for (const auto& r : response.responses()) {
-        json::object out;
-        if (r.has_response_put()) out["put"] = "OK";
-        if (r.has_response_delete_range()) out["deleted"] = r.response_delete_range().deleted();
-        if (r.has_response_range()) out["kvs"] = kvs_json(r.response_range().kvs());
-        text += json::serialize(out) + "\n";
-        responses.push_back(std::move(out));
+    for (const pb::ResponseOp& one : response.responses()) {
+        responses.push_back(operation_json(one));
+        text += as_etcdctl ? "\n" + operation_text(one) : json::serialize(responses.back()) + "\n";
     }
     return print_response(response,
                           {{"revision", response.header().revision()},
@@ -115,20 +138,23 @@ base::Status txn(const std::vector<std::string>& ifs, const std::vector<std::str
 }  // namespace
 
 void add_txn_command(CLI::App& app) {
-    static std::vector<std::string> ifs, thens, elses;
-    auto* txn_command =
-        etcdctl_command(app, "txn",
-                        "Run a transaction: evaluate the comparisons, then apply one "
-                        "of two lists of operations atomically.",
-                        [] { return txn(ifs, thens, elses); });
-    txn_command->add_option("--if", ifs,
-                            "Comparison, such as \"key = value\", \"mod(key) > 3\" or "
-                            "\"version(key) = 0\". All comparisons must hold.");
-    txn_command->add_option("--then", thens,
-                            "Operation to apply if all comparisons hold: \"put key value\", \"get "
-                            "key\" or \"del key\".");
-    txn_command->add_option("--else", elses,
-                            "Operation to apply if any comparison fails, in the format of --then.");
+    static TxnFlags flags;
+    auto* command = etcdctl_command(
+        app, "txn",
+        "Run a transaction: evaluate the comparisons, then apply one of two lists of operations "
+        "atomically. Without --if, --then and --else, it reads standard input as etcdctl does.",
+        [] { return run_txn(flags); });
+    auto& [comparisons, success, failure] = flags.parts;
+    command->add_option(comparisons.flag, comparisons.given,
+                        "Comparison, such as 'value(\"key\") = \"text\"', 'mod(key) > 3' or "
+                        "'version(key) = 0'. All comparisons must hold.");
+    command->add_option(success.flag, success.given,
+                        "Operation to apply if all comparisons hold: a put, get or del with its "
+                        "arguments and flags, such as 'put key \"two words\"'.");
+    command->add_option(failure.flag, failure.given,
+                        "Operation to apply if any comparison fails, in the format of --then.");
+    command->add_flag("-i,--interactive", flags.is_interactive, "Prompt for each of the lists.")
+        ->excludes(comparisons.flag, success.flag, failure.flag);
 }
 
 }  // namespace tools

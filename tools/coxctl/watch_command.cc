@@ -16,6 +16,7 @@
 #include "tools/coxctl/responses.h"
 #include "tools/coxctl/store_client.h"
 #include "tools/coxctl/store_connection.h"
+#include "tools/coxctl/txn_text.h"
 
 namespace tools {
 
@@ -155,7 +156,9 @@ class InteractiveWatches {
     }
 
     void obey(const std::string& line) {
-        std::vector<std::string> words = CLI::detail::split_up(line);
+        auto split = split_etcdctl_words(line);
+        if (!split) return fmt::print(stderr, "coxctl: {:?}: {}\n", line, split.error().message);
+        std::vector<std::string> words = std::move(*split);
         if (words.empty()) return;
         KeyWatch watch;
         CLI::App app;
