@@ -149,8 +149,9 @@ def transactions_do_what_etcdctls_do() -> None:
     for number in range(60):
         lists = random_transaction(pick, "abc", start + number // 3)
         script = "".join("".join(line + "\n" for line in one) + "\n" for one in lists)
-        flags = [f"{flag}={line}" for flag, one in zip(("--if", "--then", "--else"), lists) for line in one]
-        ours = [COXCTL, "--endpoints", store.client, "txn", *(pick.random() < 0.5 and [*flags, "-w", "simple"] or [])]
+        parts = zip(("--if", "--then", "--else"), lists, strict=True)
+        flags = [f"{flag}={line}" for flag, one in parts for line in one]
+        ours = [COXCTL, "--endpoints", store.client, "txn", *pick.choice([[], [*flags, "-w", "simple"]])]
         results = []
         for command in (ours, ["etcdctl", "--endpoints", twin.client, "txn"]):
             done = subprocess.run(command, input=script.encode(), capture_output=True, timeout=60)
