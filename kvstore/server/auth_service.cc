@@ -74,23 +74,23 @@ void change_with_password(Gate& gate, Request request, bool has_password,
         has_password && request.password().empty() && !request.hashedpassword().empty();
     if (is_hashed && !is_password_record(request.hashedpassword()))
         return done(base::invalid_argument("etcdserver: hashedPassword is not a bcrypt hash"));
-    if (!can_be_password(request.password()))
-        return done(base::invalid_argument("etcdserver: a password must not contain a NUL byte"));
-    auto password =
-        std::make_shared<std::string>(is_hashed ? request.hashedpassword() : request.password());
+    if (auto usable = check_new_password(request.password()); !usable) return done(usable.error());
+    auto password = std::make_shared<base::Result<std::string>>(
+        is_hashed ? request.hashedpassword() : request.password());
     request.clear_hashedpassword();
     request.clear_password();
     auto waiter = std::make_shared<Done<Response>>(std::move(done));
     auto propose = [&gate, field, password, waiter, r = std::move(request),
                     c = std::move(caller)]() mutable {
+        if (!*password) return (*waiter)(password->error());
         Command command;
-        r.set_hashedpassword(*password);
+        r.set_hashedpassword(**password);
         *(command.*field)() = std::move(r);
         change<Response>(gate, std::move(command), std::move(*waiter), std::move(c));
     };
-    if (!has_password || password->empty() || is_hashed) return propose();
+    if (!has_password || (*password)->empty() || is_hashed) return propose();
     if (auto s = gate.in_background(
-            [password, cost = gate.bcrypt_cost()] { *password = hash_password(*password, cost); },
+            [password, cost = gate.bcrypt_cost()] { *password = hash_password(**password, cost); },
             std::move(propose));
         !s)
         (*waiter)(s.error());

@@ -6,13 +6,12 @@
 
 #include <memory>
 
-#include "base/check.h"
-
 namespace kvstore {
 
 namespace {
 
 constexpr std::size_t kSaltBytes = 16;
+constexpr std::size_t kMaxPasswordBytes = 72;
 
 // "" when crypt() refuses.
 std::string bcrypt(std::string_view password, const std::string& setting) {
@@ -23,27 +22,27 @@ std::string bcrypt(std::string_view password, const std::string& setting) {
     return out != nullptr ? out : "";
 }
 
-std::string random_bytes(std::size_t n) {
-    std::string out(n, '\0');
-    CHECK(RAND_bytes(reinterpret_cast<unsigned char*>(out.data()), static_cast<int>(n)) == 1,
-          "OpenSSL has no randomness");
-    return out;
-}
-
 }  // namespace
 
-bool can_be_password(std::string_view text) {
-    return text.find('\0') == std::string_view::npos;
+base::Status check_new_password(std::string_view text) {
+    if (text.find('\0') != std::string_view::npos)
+        return base::invalid_argument("etcdserver: a password must not contain a NUL byte");
+    if (text.size() > kMaxPasswordBytes)
+        return base::invalid_argument("etcdserver: a password must not be longer than 72 bytes");
+    return {};
 }
 
-std::string hash_password(std::string_view password, int cost) {
-    const std::string salt = random_bytes(kSaltBytes);
+base::Result<std::string> hash_password(std::string_view password, int cost) {
+    TRY_VOID(check_new_password(password));
+    char salt[kSaltBytes] = {};
+    if (RAND_bytes(reinterpret_cast<unsigned char*>(salt), sizeof salt) != 1)
+        return base::internal_error("cannot hash the password: OpenSSL has no randomness");
     char setting[CRYPT_GENSALT_OUTPUT_SIZE] = {};
-    CHECK(::crypt_gensalt_rn("$2b$", static_cast<unsigned long>(cost), salt.data(),
-                             static_cast<int>(salt.size()), setting, sizeof setting) != nullptr,
-          "crypt() makes no salt for bcrypt");
-    std::string out = bcrypt(password, setting);
-    CHECK(is_password_record(out), "crypt() does not know bcrypt");
+    const bool has_setting = ::crypt_gensalt_rn("$2b$", static_cast<unsigned long>(cost), salt,
+                                                sizeof salt, setting, sizeof setting) != nullptr;
+    std::string out = has_setting ? bcrypt(password, setting) : "";
+    if (!is_password_record(out))
+        return base::internal_error("cannot hash the password: libcrypt rejects bcrypt");
     return out;
 }
 
@@ -60,7 +59,9 @@ bool is_password_record(std::string_view record) {
 }
 
 bool password_matches(std::string_view password, std::string_view record) {
-    if (password.empty() || !is_password_record(record) || !can_be_password(password)) return false;
+    password = password.substr(0, kMaxPasswordBytes);
+    if (password.empty() || !is_password_record(record) || !check_new_password(password))
+        return false;
     const std::string got = bcrypt(password, std::string(record));
     return got.size() == record.size() && CRYPTO_memcmp(got.data(), record.data(), got.size()) == 0;
 }

@@ -87,6 +87,7 @@ def limits_are_flags():
     start("--max-txn-ops", "2", "--max-request-bytes", "10000", "--quota-backend-bytes", str(QUOTA))
     refused("too many operations in txn request", "txn", stdin='version("a") = "0"\n\nput a 1\nput b 1\nput c 1\n\n\n')
     refused("request is too large", "put", "k", "x" * 11000)
+    refused("longer than 72 bytes", "user", "add", "u:" + "x" * 512)
     equal(etcdctl("put", "k", "x" * 9000), "OK\n")
     stop()
     start("--quota-backend-bytes", str(QUOTA))

@@ -16,20 +16,29 @@ namespace kvstore {
 namespace {
 
 TEST(Password, OnlyTheSameOneMatches) {
-    const std::string record = hash_password("secret");
+    const std::string record = *hash_password("secret");
     EXPECT_EQ(record.find("secret"), std::string::npos);
     EXPECT_TRUE(record.starts_with("$2b$10$"));
-    EXPECT_NE(record, hash_password("secret")) << "each has a salt of its own";
+    EXPECT_NE(record, *hash_password("secret")) << "each has a salt of its own";
     EXPECT_TRUE(password_matches("secret", record));
     EXPECT_FALSE(password_matches("Secret", record));
     EXPECT_FALSE(password_matches("", record));
     EXPECT_FALSE(password_matches("", impossible_password()));
-    EXPECT_FALSE(can_be_password(std::string_view("a\0b", 3)));
+    EXPECT_FALSE(check_new_password(std::string_view("a\0b", 3)));
     EXPECT_FALSE(password_matches(std::string_view("secret\0", 7), record));
 }
 
+TEST(Password, WhatBcryptCannotHashInFullIsAnError) {
+    const std::string longest(72, 'x');
+    EXPECT_EQ(hash_password(longest + "x").error().code, base::Code::kInvalidArgument);
+    EXPECT_FALSE(hash_password(std::string(512, 'x')));
+    EXPECT_EQ(hash_password("secret", 99).error().code, base::Code::kInternal);
+    // The record of a longer one, as it could once be set.
+    EXPECT_TRUE(password_matches(longest + std::string(500, 'y'), *hash_password(longest, 4)));
+}
+
 TEST(Password, TheEmptyOneOpensNothingEvenWhereItWasHashed) {
-    EXPECT_FALSE(password_matches("", hash_password("")));
+    EXPECT_FALSE(password_matches("", *hash_password("")));
     // bcrypt of "" as other programs write it.
     EXPECT_FALSE(
         password_matches("", "$2a$06$DCq7YPn5Rq63x1Lad4cll.TV4S6ytwfsfvkgY8jIucDrjc8deX1s."));
@@ -54,7 +63,7 @@ TEST(Password, WhatIsARecordIsToldWithoutCheckingAPassword) {
     auto changed = [&](std::size_t at, std::string_view with) {
         return std::string(bcrypt).replace(at, with.size(), with);
     };
-    EXPECT_TRUE(is_password_record(hash_password("")));
+    EXPECT_TRUE(is_password_record(*hash_password("")));
     EXPECT_TRUE(is_password_record(impossible_password()));
     EXPECT_TRUE(is_password_record(changed(2, "y")));
     for (const auto& record :
@@ -64,7 +73,7 @@ TEST(Password, WhatIsARecordIsToldWithoutCheckingAPassword) {
 }
 
 TEST(Password, ADamagedRecordMatchesNothing) {
-    const std::string record = hash_password("secret");
+    const std::string record = *hash_password("secret");
     for (const std::string& bad : {std::string(), std::string("secret"), record.substr(1),
                                    record.substr(0, 59), record + ".", "$2x" + record.substr(3)})
         EXPECT_FALSE(password_matches("secret", bad)) << bad;
