@@ -89,5 +89,5 @@ kv_history_clients_dep = declare_dependency(dependencies: [kv_history_dep, kv_pr
 
 sources = files('admin/etcd_directory.cc', 'admin/import.cc', 'admin/snapshot_source.cc', 'admin/snapshots.cc')
 kv_admin_lib = static_library('kvstore_admin', joined ? run_command(join, sources, check: true).stdout().strip().split('\n') : sources,
-  override_options: small, dependencies: [kv_member_dep, kv_password_dep])
-kv_admin_dep = declare_dependency(link_with: kv_admin_lib, dependencies: [kv_member_dep, kv_password_dep])
+  override_options: small, dependencies: [kv_member_dep, kv_password_dep, dep_json])
+kv_admin_dep = declare_dependency(link_with: kv_admin_lib, dependencies: [kv_member_dep, kv_password_dep, dep_json])

@@ -7,11 +7,14 @@
 #include <boost/algorithm/string/join.hpp>
 #include <boost/algorithm/string/replace.hpp>
 #include <boost/endian/conversion.hpp>
+#include <boost/json/parse.hpp>
 #include <cctype>
 #include <filesystem>
+#include <map>
 
 #include "base/file.h"
 #include "base/log.h"
+#include "kvstore/admin/member_id.h"
 
 namespace tools {
 
@@ -21,37 +24,98 @@ namespace {
 
 using google::protobuf::UnknownField;
 
-// Of a protobuf message: the varint in field 1, and the bytes in field 3.
-std::pair<std::uint64_t, std::string> first_and_third(std::string_view message) {
-    google::protobuf::UnknownFieldSet fields;
-    // Of a malformed message, it uses the fields that could be read.
-    (void)fields.ParseFromArray(message.data(), static_cast<int>(message.size()));
-    std::pair<std::uint64_t, std::string> out;
-    for (int i = 0; i < fields.field_count(); ++i) {
-        const UnknownField& field = fields.field(i);
-        if (field.number() == 1 && field.type() == UnknownField::TYPE_VARINT)
-            out.first = field.varint();
-        if (field.number() == 3 && field.type() == UnknownField::TYPE_LENGTH_DELIMITED)
-            out.second = field.length_delimited();
+// A protobuf message of etcd's log. A field that is absent or unreadable is 0 or empty.
+class LogMessage {
+  public:
+    explicit LogMessage(std::string_view bytes) {
+        (void)fields_.ParseFromArray(bytes.data(), static_cast<int>(bytes.size()));
     }
-    return out;
+    std::uint64_t number(int field) const {
+        const UnknownField* found = find(field, UnknownField::TYPE_VARINT);
+        return found != nullptr ? found->varint() : 0;
+    }
+    std::string bytes(int field) const {
+        const UnknownField* found = find(field, UnknownField::TYPE_LENGTH_DELIMITED);
+        return found != nullptr ? found->length_delimited() : "";
+    }
+
+  private:
+    const UnknownField* find(int field, UnknownField::Type type) const {
+        for (int i = 0; i < fields_.field_count(); ++i)
+            if (fields_.field(i).number() == field && fields_.field(i).type() == type)
+                return &fields_.field(i);
+        return nullptr;
+    }
+    google::protobuf::UnknownFieldSet fields_;
+};
+
+// What the first segment of etcd's log says. A restore writes one entry for each member, whose
+// context is that member as JSON. The database's own list is outdated before etcd 3.5.
+struct EtcdLog {
+    std::uint64_t last_term = 0;
+    std::uint64_t member = 0;
+    std::uint64_t cluster = 0;
+    std::map<std::uint64_t, std::string> members;  // JSON by ID
+
+    // A frame is a 7-byte length, a byte with the padding, and a record of a type and data.
+    static EtcdLog parse(std::string_view segment) {
+        constexpr std::size_t kHeaderBytes = 8;
+        EtcdLog out;
+        while (segment.size() >= kHeaderBytes) {
+            const auto* header = reinterpret_cast<const unsigned char*>(segment.data());
+            const std::size_t size = boost::endian::load_little_u56(header);
+            if (size == 0) break;
+            const LogMessage record(segment.substr(kHeaderBytes, size));
+            out.add(record.number(1), LogMessage(record.bytes(3)));
+            segment.remove_prefix(std::min(segment.size(), kHeaderBytes + size + (header[7] % 8)));
+        }
+        return out;
+    }
+
+    void add(std::uint64_t record_type, const LogMessage& data) {
+        constexpr std::uint64_t kMetadataRecord = 1;
+        constexpr std::uint64_t kEntryRecord = 2;
+        constexpr std::uint64_t kStateRecord = 3;
+        constexpr std::uint64_t kConfChangeEntry = 1;
+        if (record_type == kMetadataRecord) {
+            member = data.number(1);
+            cluster = data.number(2);
+        } else if (record_type == kStateRecord) {
+            last_term = data.number(1);
+        } else if (record_type == kEntryRecord && data.number(1) == kConfChangeEntry) {
+            const LogMessage change(data.bytes(4));
+            members[change.number(3)] = change.bytes(4);
+        }
+    }
+};
+
+// As in etcd, the restore has chosen the members, and the flags no longer do.
+base::Status take_members(const EtcdLog& log, RestoreRequest* member) {
+    const base::Error unreadable =
+        base::data_loss(member->data_dir + "/member/wal does not list the restored members");
+    if (!log.members.contains(log.member)) return unreadable;
+    member->advertise_peer.clear();
+    member->initial_cluster.clear();
+    for (const auto& [id, text] : log.members) {
+        try {
+            const auto one = boost::json::parse(text);
+            const std::string name(one.at("name").as_string());
+            for (const auto& url : one.at("peerURLs").as_array())
+                member->initial_cluster.push_back(name + "=" + std::string(url.as_string()));
+            if (id == log.member) member->name = name;
+        } catch (const std::exception& error) {
+            return base::data_loss(unreadable.message + ": " + error.what());
+        }
+    }
+    return {};
 }
 
-// The last Raft term in a segment of etcd's log, or 0. A frame is a 7-byte length, a byte with the
-// padding, and a record of a type and data. The data of a state record begins with the term.
-std::uint64_t last_term_in(std::string_view segment) {
-    constexpr std::uint64_t kStateRecord = 3;
-    constexpr std::size_t kHeaderBytes = 8;
-    std::uint64_t term = 0;
-    while (segment.size() >= kHeaderBytes) {
-        const auto* header = reinterpret_cast<const unsigned char*>(segment.data());
-        const std::size_t size = boost::endian::load_little_u56(header);
-        if (size == 0) break;
-        const auto [type, data] = first_and_third(segment.substr(kHeaderBytes, size));
-        if (type == kStateRecord) term = first_and_third(data).first;
-        segment.remove_prefix(std::min(segment.size(), kHeaderBytes + size + (header[7] % 8)));
-    }
-    return term;
+// The files of one restore differ in their pages from host to host, so only the content counts.
+base::Result<std::uint64_t> imported_cluster_id(const RestoreRequest& member, const EtcdLog& log) {
+    TRY(const auto file, kvstore::SnapshotFile::open(member.file));
+    TRY(const auto content, file->summary());
+    return cluster_id(member.token, {fmt::format("etcd cluster {} at revision {} with hash {}",
+                                                 log.cluster, content.revision, content.hash)});
 }
 
 std::string shell_word(const std::string& text) {
@@ -81,12 +145,13 @@ std::string conversion_commands(const RestoreRequest& member) {
         has_token ? R"( --initial-cluster-token "${ETCD_INITIAL_CLUSTER_TOKEN:?}")" : "");
 }
 
-base::Status check_never_ran(const RestoreRequest& member) {
+base::Result<EtcdLog> read_restored_log(const RestoreRequest& member) {
     // A restore writes term 1, and the first election begins term 2.
     const auto log =
         base::read_file(member.data_dir + "/member/wal/0000000000000000-0000000000000000.wal");
     if (!log && log.error().code != base::Code::kNotFound) return log.error();
-    if (log && last_term_in(*log) == 1) return {};
+    if (log)
+        if (EtcdLog parsed = EtcdLog::parse(*log); parsed.last_term == 1) return parsed;
     return base::Error(
         base::Code::kFailedPrecondition,
         fmt::format(
@@ -121,12 +186,15 @@ base::Status import_etcd_directory(RestoreRequest member) {
                      member.data_dir);
             return {};
         }
-        TRY_VOID(check_never_ran(member));
+        TRY(const EtcdLog log, read_restored_log(member));
+        TRY_VOID(take_members(log, &member));
         member.file = directory / "member/snap/db";
+        TRY(member.cluster_id, imported_cluster_id(member, log));
         member.data_dir = directory / "import";
         member.skip_hash_check = true;  // etcdutl has verified and removed it
         TRY(const auto restored, restore_member(member));
-        LOG_INFO("store", "imported {} at revision {}", member.file, restored.revision);
+        LOG_INFO("store", "imported {} at revision {}, as the member {} of {}", member.file,
+                 restored.revision, member.name, boost::join(member.initial_cluster, ","));
     }
     TRY_VOID(move_durably(directory / "member", directory / "member.imported"));
     for (const char* name : {"db", "log", "identity"})

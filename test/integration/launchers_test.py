@@ -171,6 +171,24 @@ def only_a_newly_restored_directory_is_imported():
         os.renames("restored/identity", "restored/import/identity")
 
 
+def restored_members_form_the_cluster_that_the_restore_named():
+    """As in etcd's recovery guide, the members start without --initial-cluster."""
+    peers = {name: f"http://127.0.0.1:{free_port()}" for name in "xy"}
+    members = ",".join(f"{name}={peer}" for name, peer in peers.items())
+    urls = []
+    for name, peer in peers.items():
+        url, line = plain_etcd(f"restored-{name}")
+        flags = f"--name {name} --initial-cluster {members} --initial-advertise-peer-urls {peer}"
+        etcdctl(url, f"snapshot restore snapshot --data-dir restored-{name} {flags}")
+        # Two restores need not write the same bytes.
+        with open(f"restored-{name}/member/snap/db", "ab") as database:
+            database.write(bytes(4096 * len(urls)))
+        start(f"{line} --name {name} --listen-peer-urls={peer}")
+        urls.append(url)
+    eventually("it serves", lambda: etcdctl(urls[0], "put color blue"))
+    equal(eventually("both serve", lambda: etcdctl(urls[1], "get color")).split(), ["color", "blue"])
+
+
 def the_datastore_may_be_on_a_unix_socket():
     start(f"""etcd --data-dir=socket --listen-client-urls=unix://socket:0 --advertise-client-urls=unix://socket:0
         --listen-peer-urls=http://localhost:{free_port()}""")
@@ -206,6 +224,7 @@ main(
         upstream_decrypts_what_is_stored_under_a_prefix,
         an_empty_prefix_is_the_root,
         only_a_newly_restored_directory_is_imported,
+        restored_members_form_the_cluster_that_the_restore_named,
         the_datastore_may_be_on_a_unix_socket,
         a_detached_etcd_outlives_its_launcher_and_reads_its_variables,
         errors_name_the_flag,
