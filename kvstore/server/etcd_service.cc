@@ -60,7 +60,7 @@ void range(Node& node, std::shared_ptr<net::GrpcCall> call, pb::RangeRequest req
 
 void add_etcd_services(base::Loop& loop, net::GrpcService& table, Node& node,
                        EtcdServiceOptions options) {
-    const auto gate = std::make_shared<Gate>(loop, node, options.jwt, options.bcrypt_cost);
+    const auto gate = std::make_shared<Gate>(loop, node, options);
     GatedService service{table, gate};
     service.unary("/etcdserverpb.KV/Range",
                   [&node, gate](std::shared_ptr<net::GrpcCall> call, std::string_view message) {

@@ -27,6 +27,8 @@ struct EtcdServiceOptions {
     // Tokens of users are signed by it (kvstore/server/jwt.h); null: simple tokens.
     std::shared_ptr<const Jwt> jwt;
     int bcrypt_cost = kDefaultBcryptCost;
+    // Whether a call without a token comes from the user that its certificate's CN names.
+    bool certificates_name_users = true;
 };
 
 // Adds the methods. `loop`, `service` and `node` outlive every call.

@@ -7,6 +7,7 @@
 #include "base/sha256.h"
 #include "kvstore/auth/calls.h"
 #include "kvstore/node.h"
+#include "kvstore/server/etcd_service.h"
 #include "kvstore/server/jwt.h"
 
 namespace kvstore {
@@ -42,11 +43,12 @@ std::optional<std::uint64_t> index_of(std::string_view token) {
 
 }  // namespace
 
-Gate::Gate(base::Loop& loop, Node& node, std::shared_ptr<const Jwt> jwt, int bcrypt_cost)
+Gate::Gate(base::Loop& loop, Node& node, const EtcdServiceOptions& options)
     : loop_(loop),
       node_(node),
-      jwt_(std::move(jwt)),
-      bcrypt_cost_(bcrypt_cost),
+      jwt_(options.jwt),
+      bcrypt_cost_(options.bcrypt_cost),
+      certificates_name_users_(options.certificates_name_users),
       alive_(std::make_shared<bool>(true)),
       pool_("store-auth", 1),
       guard_(node.state_guard()) {}
@@ -120,7 +122,8 @@ void Gate::identify(std::string_view token, const net::PeerIdentity* peer, Resol
     // Browsers and proxies write a scheme in front.
     if (token.starts_with("Bearer ")) token.remove_prefix(7);
     if (token.empty()) {
-        if (peer == nullptr || !peer->verified || peer->common_name.empty())
+        if (!certificates_name_users_ || peer == nullptr || !peer->verified ||
+            peer->common_name.empty())
             return resolved(Caller::nobody());
         return resolved(Caller::named(peer->common_name, node_.machine().auth().revision()));
     }

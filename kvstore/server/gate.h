@@ -20,14 +20,14 @@
 
 namespace kvstore {
 
+struct EtcdServiceOptions;
 class Jwt;
 class Node;
 
 class Gate {
   public:
-    // `node` outlives it. `jwt`: tokens are of that kind; null: simple tokens.
-    // `bcrypt_cost`: of new passwords.
-    Gate(base::Loop& loop, Node& node, std::shared_ptr<const Jwt> jwt, int bcrypt_cost);
+    // `node` outlives it.
+    Gate(base::Loop& loop, Node& node, const EtcdServiceOptions& options);
     ~Gate();
     Gate(const Gate&) = delete;
     Gate& operator=(const Gate&) = delete;
@@ -94,6 +94,7 @@ class Gate {
     Node& node_;
     std::shared_ptr<const Jwt> jwt_;
     int bcrypt_cost_;
+    bool certificates_name_users_;
     // Signatures that were verified lately.
     std::map<std::string, Verified, std::less<>> verified_;
     std::size_t waiting_ = 0;

@@ -189,6 +189,17 @@ def restored_members_form_the_cluster_that_the_restore_named():
     equal(eventually("both serve", lambda: etcdctl(urls[1], "get color")).split(), ["color", "blue"])
 
 
+def a_certificate_names_no_user_without_client_cert_auth():
+    url, line = plain_etcd("passwords")
+    url = url.replace("http:", "https:")
+    start(f"{line.replace('http://127', 'https://127')} {TLS} --bcrypt-cost=4")
+    eventually("it serves", lambda: etcdctl(url, "user add root:secret"))
+    equal(run("curl", "-sf", "--cacert", "ca.crt", url + "/health", check=False)[0] != 0, True, "without a certificate")
+    etcdctl(url, "auth enable")
+    etcdctl(url, "--user root:secret get k")
+    contains(etcdctl(url, "get k", check=False)[1], "user name is empty")
+
+
 def the_datastore_may_be_on_a_unix_socket():
     start(f"""etcd --data-dir=socket --listen-client-urls=unix://socket:0 --advertise-client-urls=unix://socket:0
         --listen-peer-urls=http://localhost:{free_port()}""")
@@ -225,6 +236,7 @@ main(
         an_empty_prefix_is_the_root,
         only_a_newly_restored_directory_is_imported,
         restored_members_form_the_cluster_that_the_restore_named,
+        a_certificate_names_no_user_without_client_cert_auth,
         the_datastore_may_be_on_a_unix_socket,
         a_detached_etcd_outlives_its_launcher_and_reads_its_variables,
         errors_name_the_flag,

@@ -54,7 +54,6 @@ void prefer_certificate(const char* flag, const net::TlsFiles& files, bool* is_a
 
 base::Status complete_listeners(Config* c) {
     StoreConfig& store = c->store;
-    store.client_cert_auth = store.client_cert_auth || !c->tls.ca.empty();
     prefer_certificate("--auto-tls", c->tls, &store.auto_tls);
     prefer_certificate("--peer-auto-tls", store.peer_tls, &store.peer_auto_tls);
     if (store.auto_tls && store.client_cert_auth && c->tls.ca.empty())
@@ -65,7 +64,8 @@ base::Status complete_listeners(Config* c) {
         if (!url.is_secure || store.auto_tls) continue;
         TRY_VOID(require_tls_file(c->tls.certificate, "--cert-file"));
         TRY_VOID(require_tls_file(c->tls.key, "--key-file"));
-        if (store.client_cert_auth) TRY_VOID(require_tls_file(c->tls.ca, "--trusted-ca-file"));
+        if (store.client_cert_auth || !c->tls.ca.empty())
+            TRY_VOID(require_tls_file(c->tls.ca, "--trusted-ca-file"));
     }
     TRY(const MemberUrl peer,
         complete_listener("--listen-peer-urls", &store.listen_peer, &store.advertise_peer));

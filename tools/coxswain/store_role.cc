@@ -83,9 +83,11 @@ net::ServerTls peer_port_tls(const Config& c) {
 }
 
 net::ServerTls client_port_tls(const Config& c) {
+    // In etcd, a CA file alone requires a certificate, but that certificate names no user.
+    const bool is_required =
+        c.store.client_cert_auth || (c.is_etcd && !c.tls.ca.empty() && !c.store.auto_tls);
     net::ServerTls out = c.tls.server(
-        c.store.client_cert_auth ? net::ClientAuth::kRequire : net::ClientAuth::kRequest,
-        c.store.trusted_ca);
+        is_required ? net::ClientAuth::kRequire : net::ClientAuth::kRequest, c.store.trusted_ca);
     if (c.tls.ca.empty() && !c.store.client_cert_auth) out.client_auth = net::ClientAuth::kNone;
     if (!c.store.client_crl.empty()) out.revoked = net::PemSource::from_file(c.store.client_crl);
     out.denied_names = {hosts::kKubeletClientUser};
@@ -112,6 +114,7 @@ struct ParsedSettings {
                                                                c.store.auto_compaction_retention));
         out.service.spool_directory = c.store.data_dir;
         out.service.bcrypt_cost = c.store.bcrypt_cost;
+        out.service.certificates_name_users = !c.is_etcd || c.store.client_cert_auth;
         out.service.progress_interval = c.store.progress_interval;
         TRY(out.service.jwt, token_signer(c));
         return out;
