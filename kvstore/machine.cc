@@ -165,6 +165,9 @@ base::Result<std::unique_ptr<Machine>> Machine::open(Options options) {
         out->ballast_->give_up();
     if (const auto mark = out->files().read(out->damage_mark()))
         TRY_VOID(out->set_damaged_aside(*mark));
+    // Nothing opens it again, and it may have been written with wider permissions.
+    if (const std::string aside = out->options_.directory + ".damaged"; out->files().exists(aside))
+        TRY_VOID(out->files().make_directories(aside));
     base::Status loaded = out->load();
     if (!loaded && loaded.error().code == base::Code::kDataLoss) {
         TRY_VOID(out->set_damaged_aside(loaded.error().message));

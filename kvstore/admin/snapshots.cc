@@ -44,7 +44,9 @@ base::Task<void> receive(base::Loop* loop, Target t, int fd, std::string path) {
 }
 
 base::Status receive_file(const Target& t, const std::string& path) {
-    const int fd = ::open(path.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
+    // A file that is already there would keep its owner and its mode.
+    ::unlink(path.c_str());
+    const int fd = ::open(path.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
     if (fd < 0) return base::errno_error(errno, "create " + path);
     auto saved =
         base::run_blocking<void>([&](base::Loop& loop) { return receive(&loop, t, fd, path); });

@@ -59,11 +59,11 @@ base::Status try_checkpoint(const CheckpointPaths& paths) {
         return base::unavailable("the tables in " + paths.from + " keep changing");
 
     for (const auto& [table, content] : unlinkable)
-        TRY_VOID(base::write_file_atomic(paths.to / table, content.bytes()));
+        TRY_VOID(base::write_file_atomic(paths.to / table, content.bytes(), 0600));
     // This also syncs the directories with the links.
     for (const auto& [file, content] : before.catalog) {
         TRY_VOID(base::make_directories(paths.to / file.parent_path(), 0700));
-        TRY_VOID(base::write_file_atomic(paths.to / file, content));
+        TRY_VOID(base::write_file_atomic(paths.to / file, content, 0600));
     }
     return base::sync_directory(paths.to);
 }

@@ -94,6 +94,7 @@ class Survivor {
 };
 
 base::Result<Salvaged> salvage_copy(const SalvageOptions& options, const std::string& copy) {
+    TRY_VOID(base::make_directories(copy, 0700));
     TRY_VOID(copy_tree(options.directory + "/db", copy + "/db"));
     TRY_VOID(copy_tree(options.directory + "/log", copy + "/log"));
     base::Loop loop("salvage");

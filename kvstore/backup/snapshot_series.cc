@@ -54,7 +54,9 @@ base::Result<std::string> SnapshotSeries::add(SnapshotExport& store,
                     fmt::gmtime(std::chrono::system_clock::to_time_t(now)), kEnd);
     const std::string part = path + ".part";
     TRY(const SnapshotExport::File exported, store.write(options_.directory, stop));
-    const int fd = ::open(part.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
+    // A file that is already there would keep its owner and its mode.
+    ::unlink(part.c_str());
+    const int fd = ::open(part.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
     if (fd < 0) return base::errno_error(errno, "create " + part);
     auto copied = copy(exported, fd, part);
     ::close(fd);

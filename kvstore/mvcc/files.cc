@@ -19,16 +19,29 @@ base::Status status_of(const std::error_code& ec, const std::string& what) {
     return base::internal_error(what + ": " + ec.message());
 }
 
+void close_to_others(const fs::path& path, std::error_code& ec) {
+    constexpr fs::perms kOthers = fs::perms::group_all | fs::perms::others_all;
+    if ((fs::status(path, ec).permissions() & kOthers) != fs::perms::none)
+        fs::permissions(path, kOthers, fs::perm_options::remove, ec);
+}
+
 class SystemFiles final : public Files {
   public:
     base::Result<std::string> read(const std::string& path) override {
         return base::read_file(path);
     }
     base::Status write_atomic(const std::string& path, std::string_view content) override {
-        return base::write_file_atomic(path, content);
+        return base::write_file_atomic(path, content, 0600);
     }
     base::Status make_directories(const std::string& path) override {
-        return base::make_directories(path);
+        TRY_VOID(base::make_directories(path, 0700));
+        std::error_code ec;
+        close_to_others(path, ec);
+        if (ec) return status_of(ec, "restrict " + path + " to its owner");
+        // The directory already shields these, so a failure exposes nothing.
+        for (fs::recursive_directory_iterator it(path, ec), end; !ec && it != end; it.increment(ec))
+            if (std::error_code ignored; !it->is_symlink(ignored)) close_to_others(*it, ignored);
+        return {};
     }
     base::Result<std::vector<std::string>> directories_in(const std::string& path) override {
         std::error_code ec;

@@ -18,7 +18,8 @@ class Files {
     virtual base::Result<std::string> read(const std::string& path) = 0;
     // Whole or not at all, durable when it returns.
     virtual base::Status write_atomic(const std::string& path, std::string_view content) = 0;
-    // With its parents; no error when it is there.
+    // With its parents; no error when it is there. Afterwards, only its owner has access to it and
+    // to what it holds.
     virtual base::Status make_directories(const std::string& path) = 0;
     // Names of the directories in a directory, sorted.
     virtual base::Result<std::vector<std::string>> directories_in(const std::string& path) = 0;

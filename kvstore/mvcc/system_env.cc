@@ -1,6 +1,7 @@
 #include "kvstore/mvcc/system_env.h"
 
 #include <fcntl.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -140,12 +141,29 @@ class SystemEnv final : public leveldb::EnvWrapper {
     Status NewAppendableFile(const std::string& name, leveldb::WritableFile** out) override {
         return open<Writer>(name, O_WRONLY | O_CREAT | O_APPEND, out);
     }
+    Status CreateDir(const std::string& name) override {
+        return ::mkdir(name.c_str(), 0700) == 0 ? Status() : failed(name, errno);
+    }
+    // LevelDB would create these two files with the mode 0644.
+    Status LockFile(const std::string& name, leveldb::FileLock** out) override {
+        create_private(name);
+        return target()->LockFile(name, out);
+    }
+    Status NewLogger(const std::string& name, leveldb::Logger** out) override {
+        create_private(name);
+        return target()->NewLogger(name, out);
+    }
 
   private:
+    // Unlike open() and close(), it does not release a lock that this process holds on the file.
+    static void create_private(const std::string& name) {
+        ::mknod(name.c_str(), S_IFREG | 0600, 0);
+    }
+
     template <class Made, class File>
     static Status open(const std::string& name, int flags, File** out) {
         *out = nullptr;
-        const int fd = ::open(name.c_str(), flags | O_CLOEXEC, 0644);
+        const int fd = ::open(name.c_str(), flags | O_CLOEXEC, 0600);
         if (fd < 0) return failed(name, errno);
         *out = new Made(name, fd);
         return {};

@@ -236,6 +236,17 @@ def a_web_page_cannot_write_through_an_insecure_api_server():
     store.kill()
 
 
+def no_file_is_open_to_other_users():
+    def open_to_others():
+        return run("find", root + "/d", "-mindepth", "1", "-perm", "/077").split()
+    equal(open_to_others(), [])
+    stop()
+    run("cp", "-a", root + "/d/db", root + "/d/db.damaged")
+    run("chmod", "-R", "go+rX", root + "/d/db", root + "/d/db.damaged")
+    start()
+    equal(open_to_others(), [])
+
+
 def history_goes_by_itself():
     stop()
     code, out = run(COXSWAIN, "store", "--insecure", "--data-dir", root + "/d", "--listen-client", client, "--auto-compaction-retention", "1x", check=False)
@@ -256,4 +267,4 @@ def history_goes_by_itself():
 main([limits_are_flags, a_full_quota_stops_writes_only, room_is_made_and_the_alarm_disarmed,
       corruption_by_hand_stops_writes_until_it_is_disarmed, health_by_grpc, a_streamed_range_is_the_unary_one_in_pieces,
       there_is_nothing_to_downgrade_to, a_web_page_can_neither_write_nor_read, a_web_page_cannot_write_through_an_insecure_api_server,
-      history_goes_by_itself])
+      no_file_is_open_to_other_users, history_goes_by_itself])
