@@ -31,7 +31,7 @@ kv_restore_dep = declare_dependency(link_with: kv_restore_lib, dependencies: [kv
 
 # A whole member, without its client ports.
 sources = files(
-  'admin/data_directory.cc', 'admin/find_identity.cc', 'admin/identity.cc', 'admin/known_peers.cc', 'admin/member_id.cc', 'admin/self_repair.cc',
+  'admin/data_directory.cc', 'admin/find_identity.cc', 'admin/identity.cc', 'admin/initial_cluster.cc', 'admin/known_peers.cc', 'admin/member_id.cc', 'admin/self_repair.cc',
   'admin/store_call.cc', 'admin/store_session.cc', 'assembly/running_member.cc', 'server/leader_calls.cc')
 kv_member_lib = static_library('kvstore_member', joined ? run_command(join, sources, check: true).stdout().strip().split('\n') : sources,
   build_by_default: false, override_options: small, dependencies: [kv_restore_dep, net_dep])

@@ -12,6 +12,7 @@
 #include "base/blocking.h"
 #include "base/file.h"
 #include "kvstore/admin/identity.h"
+#include "kvstore/admin/initial_cluster.h"
 #include "kvstore/admin/member_id.h"
 #include "kvstore/backup/snapshot_file.h"
 #include "kvstore/proto/rpc.pb.h"
@@ -63,35 +64,12 @@ base::Status check_file(const std::string& path) {
     return {};
 }
 
-// "n1=URL" each; a name may stand more than once.
 base::Result<std::vector<kvstore::Member>> members_of(const RestoreRequest& flags) {
-    std::vector<kvstore::Member> out;
     std::vector<std::string> list = flags.initial_cluster;
     if (list.empty())
         for (const auto& url : flags.advertise_peer)
             list.push_back(flags.name + "=" + url);
-    for (const auto& text : list) {
-        const auto equals = text.find('=');
-        if (equals == std::string::npos || equals == 0)
-            return base::invalid_argument("--initial-cluster: \"" + text +
-                                          "\" must have the form name=URL");
-        const std::string name = text.substr(0, equals);
-        const std::string url = text.substr(equals + 1);
-        if (auto parsed = net::Endpoint::parse(url); !parsed)
-            return base::invalid_argument("--initial-cluster: " + parsed.error().message);
-        auto known = std::find_if(out.begin(), out.end(),
-                                  [&](const kvstore::Member& m) { return m.name == name; });
-        if (known == out.end()) {
-            kvstore::Member member;
-            member.id = raft::NodeId(member_id(flags.token, name));
-            member.name = name;
-            known = out.insert(out.end(), std::move(member));
-        }
-        known->peer_urls.push_back(url);
-    }
-    // Whatever the order of the flags: every member is to get the same.
-    std::sort(out.begin(), out.end(), [](const auto& a, const auto& b) { return a.name < b.name; });
-    return out;
+    return parse_initial_cluster(flags.token, list);
 }
 
 base::Status check(const RestoreRequest& flags, const std::vector<kvstore::Member>& members) {
@@ -104,7 +82,8 @@ base::Status check(const RestoreRequest& flags, const std::vector<kvstore::Membe
     if (own == members.end())
         return base::invalid_argument("--initial-cluster does not include this member, --name " +
                                       flags.name);
-    if (!flags.advertise_peer.empty() && flags.advertise_peer != own->peer_urls)
+    if (!flags.advertise_peer.empty() &&
+        !std::ranges::is_permutation(flags.advertise_peer, own->peer_urls))
         return base::invalid_argument(
             "--initial-advertise-peer-urls does not match the --initial-cluster entry for " +
             flags.name);

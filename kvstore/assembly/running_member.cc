@@ -9,6 +9,7 @@
 #include "base/file.h"
 #include "base/log.h"
 #include "kvstore/admin/data_directory.h"
+#include "kvstore/admin/initial_cluster.h"
 #include "kvstore/admin/member_id.h"
 #include "kvstore/admin/self_repair.h"
 #include "kvstore/lanes.h"
@@ -25,17 +26,13 @@ namespace {
 constexpr std::size_t kArbiterBufferBytes = std::size_t{4} << 20;
 
 // Client URLs are published through the log later, because all founders' logs must begin alike.
-std::vector<Member> founders(const tools::IdentityOptions& options) {
-    std::vector<Member> out;
-    const auto add = [&](const std::string& name, const std::string& peer_url) {
-        out.push_back({.id = raft::NodeId(tools::member_id(options.cluster_token, name)),
-                       .name = name,
-                       .peer_urls = {peer_url}});
-    };
-    for (const std::string& text : options.initial_cluster)
-        add(text.substr(0, text.find('=')), text.substr(text.find('=') + 1));
-    if (out.empty()) add(options.name, options.advertise_peer);
-    return out;
+base::Result<std::vector<Member>> founders(const tools::IdentityOptions& options) {
+    if (!options.initial_cluster.empty())
+        return tools::parse_initial_cluster(options.cluster_token, options.initial_cluster);
+    return std::vector<Member>{
+        {.id = raft::NodeId(tools::member_id(options.cluster_token, options.name)),
+         .name = options.name,
+         .peer_urls = {options.advertise_peer}}};
 }
 
 void set_timeouts(const Settings& settings, HostOptions* host) {
@@ -107,7 +104,8 @@ class RunningMember::Impl {
 
     base::Status open() {
         TRY(machine_, Machine::open(machine_options()));
-        TRY(host_, ReplicaHost::open(loop_, host_options(), *machine_));
+        TRY(HostOptions host, host_options());
+        TRY(host_, ReplicaHost::open(loop_, std::move(host), *machine_));
         // An earlier release, or a crash, may have left no mark.
         if (has_committed_own_removal(replica())) {
             TRY_VOID(tools::mark_removed(directory(), identity_));
@@ -145,15 +143,16 @@ class RunningMember::Impl {
         return out;
     }
 
-    HostOptions host_options() {
+    base::Result<HostOptions> host_options() {
         HostOptions out;
         out.log_directory = directory() + "/log";
         out.replica.id = raft::NodeId(identity_.id);
         out.replica.cluster_id = identity_.cluster;
-        if (identity_.joined)
+        if (identity_.joined) {
             out.replica.join_members = identity_.others;
-        else
-            out.replica.initial_members = founders(options_.identity);
+        } else {
+            TRY(out.replica.initial_members, founders(options_.identity));
+        }
         out.replica.leader_priority =
             options_.is_arbiter ? raft::kLowestPriority : raft::Priority{options_.leader_priority};
         out.replica.lease_reads = options_.lease_reads;

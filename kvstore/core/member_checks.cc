@@ -9,7 +9,12 @@ namespace kvstore {
 
 namespace {
 
+// Every change of the membership repeats all members' URLs in one entry of the log.
+constexpr std::size_t kMaxPeerUrls = 32;
+constexpr std::size_t kMaxPeerUrlBytes = 512;
+
 bool is_peer_url(std::string_view url) {
+    if (url.size() > kMaxPeerUrlBytes) return false;
     const auto scheme = url.find("://");
     if (scheme == std::string_view::npos) return false;
     const auto name = url.substr(0, scheme);
@@ -48,7 +53,8 @@ Voters voters(const std::vector<Member>& members, raft::NodeId without) {
 
 base::Status check_peer_urls(const std::vector<Member>& members, raft::NodeId self,
                              const std::vector<std::string>& urls) {
-    if (urls.empty() || !std::all_of(urls.begin(), urls.end(), is_peer_url))
+    if (urls.empty() || urls.size() > kMaxPeerUrls ||
+        !std::all_of(urls.begin(), urls.end(), is_peer_url))
         return errors::bad_member_urls();
     std::vector<std::string> sorted = urls;
     std::sort(sorted.begin(), sorted.end());

@@ -49,6 +49,11 @@ base::Status Replica::Impl::open() {
     const bool never_ran = recovered.log.last == Index(0) && recovered.hard.term == Term(0) &&
                            machine.applied().index == Index(0);
     if (never_ran && !options.initial_members.empty()) {
+        if (to_config(options.initial_members).find(options.id) == nullptr)
+            return base::Error(
+                base::Code::kFailedPrecondition,
+                "the data directory was prepared for a member with another name or cluster token. "
+                "It holds no data yet: empty it, or restore those settings");
         bootstrap(&recovered);
     } else {
         TRY_VOID(reconcile(&recovered));

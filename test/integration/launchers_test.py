@@ -7,6 +7,7 @@ import os
 import pathlib
 import shlex
 import signal
+import socket
 import subprocess
 import time
 
@@ -200,6 +201,23 @@ def a_certificate_names_no_user_without_client_cert_auth():
     contains(etcdctl(url, "get k", check=False)[1], "user name is empty")
 
 
+def a_repeated_name_is_one_member_with_two_peer_urls():
+    url, line = plain_etcd("two-urls")
+    peers = [f"http://127.0.0.1:{free_port()}" for _ in range(2)]
+    fails(f"{line} --name a --initial-cluster a={peers[0]},b={peers[0]}", "a and b have the same URL")
+    start(f"{line} --name a --listen-peer-urls={peers[0]} --initial-cluster a={peers[0]},a={peers[1]}")
+    eventually("it serves", lambda: etcdctl(url, "put k v"))
+    contains(etcdctl(url, "member list"), ",".join(sorted(peers)))
+    contains(etcdctl(url, f"member add b --peer-urls http://{'x' * 600}:1", check=False)[1], "URLs are invalid")
+
+
+def a_first_start_that_failed_may_be_followed_by_other_flags():
+    line = plain_etcd("renamed")[1]
+    with socket.create_server(("127.0.0.1", 0)) as taken:
+        fails(f"{line} --name a --listen-peer-urls=http://127.0.0.1:{taken.getsockname()[1]}", "in use")
+    fails(f"{line} --name b", "prepared for a member with another name")
+
+
 def the_datastore_may_be_on_a_unix_socket():
     start(f"""etcd --data-dir=socket --listen-client-urls=unix://socket:0 --advertise-client-urls=unix://socket:0
         --listen-peer-urls=http://localhost:{free_port()}""")
@@ -237,6 +255,8 @@ main(
         only_a_newly_restored_directory_is_imported,
         restored_members_form_the_cluster_that_the_restore_named,
         a_certificate_names_no_user_without_client_cert_auth,
+        a_repeated_name_is_one_member_with_two_peer_urls,
+        a_first_start_that_failed_may_be_followed_by_other_flags,
         the_datastore_may_be_on_a_unix_socket,
         a_detached_etcd_outlives_its_launcher_and_reads_its_variables,
         errors_name_the_flag,

@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <charconv>
 #include <filesystem>
 
@@ -9,6 +10,7 @@
 #include "hosts/backup/s3_bucket.h"
 #include "hosts/objects/cluster_profile.h"
 #include "hosts/system/own_address.h"
+#include "kvstore/admin/initial_cluster.h"
 #include "net/http.h"
 #include "net/tls_session.h"
 #include "schema/cel/regex.h"
@@ -75,16 +77,8 @@ base::Status check_store_files(const StoreConfig& c) {
 }
 
 base::Status check_initial_cluster(const StoreConfig& c, const std::string& name) {
-    bool found = c.initial_cluster.empty();
-    for (const auto& member : c.initial_cluster) {
-        const auto equals = member.find('=');
-        if (equals == std::string::npos || equals == 0)
-            return base::invalid_argument("--initial-cluster: \"" + member +
-                                          "\" must have the form name=URL");
-        TRY_VOID(check_address(member.substr(equals + 1), "--initial-cluster"));
-        found = found || member.substr(0, equals) == name;
-    }
-    if (!found)
+    TRY(const auto members, parse_initial_cluster(c.cluster_token, c.initial_cluster));
+    if (!members.empty() && std::ranges::count(members, name, &kvstore::Member::name) == 0)
         return base::invalid_argument("--initial-cluster does not include this member, " + name);
     return {};
 }

@@ -171,8 +171,11 @@ struct HostDuties final : kvstore::MemberService {
         const auto listen = net::Endpoint::parse(config.store.listen_peer);
         for (const auto& m : node->replica().members()) {
             if (m.id != node->replica().id() || m.peer_urls.empty() || !listen) continue;
-            const auto known = net::Endpoint::parse(m.peer_urls.front());
-            if (!known || (known->port == listen->port && may_be_own(known->host))) continue;
+            const auto may_reach = [&](const std::string& url) {
+                const auto known = net::Endpoint::parse(url);
+                return !known || (known->port == listen->port && may_be_own(known->host));
+            };
+            if (std::ranges::any_of(m.peer_urls, may_reach)) continue;
             LOG_WARN("store",
                      "this member's registered peer URL is {}, but it listens on {}; if its peers "
                      "cannot reach it, run coxctl member update {:x} --peer-urls URL",
