@@ -4,22 +4,11 @@
 
 #include <algorithm>
 
+#include "hosts/upstream_flags/program.h"
 #include "hosts/upstream_flags/syntax.h"
 
 namespace hosts::upstream_flags {
 namespace {
-
-// Upstream's defaults that differ from Coxswain's.
-Values upstream_defaults(Component component) {
-    if (component == Component::kScheduler) return {};
-    if (component == Component::kControllerManager) return {{"controllers", {"*"}}};
-    return {{"allow-privileged", {"false"}},
-            {"authorization-mode", {"AlwaysAllow"}},
-            {"enable-bootstrap-token-auth", {"false"}},
-            {"kubelet-preferred-address-types",
-             {"Hostname,InternalDNS,InternalIP,ExternalDNS,ExternalIP"}},
-            {"service-cluster-ip-range", {"10.0.0.0/24"}}};
-}
 
 Values parse_flags(Component component, std::span<const std::string> arguments,
                    std::vector<std::string>* blockers) {

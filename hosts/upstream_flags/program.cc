@@ -150,4 +150,15 @@ std::string describe_flags(Component component) {
     return out;
 }
 
+Values upstream_defaults(Component component) {
+    if (component == Component::kControllerManager) return {{"controllers", {"*"}}};
+    if (component != Component::kApiServer) return {};
+    return {{"allow-privileged", {"false"}},
+            {"authorization-mode", {"AlwaysAllow"}},
+            {"enable-bootstrap-token-auth", {"false"}},
+            {"kubelet-preferred-address-types",
+             {"Hostname,InternalDNS,InternalIP,ExternalDNS,ExternalIP"}},
+            {"service-cluster-ip-range", {"10.0.0.0/24"}}};
+}
+
 }  // namespace hosts::upstream_flags

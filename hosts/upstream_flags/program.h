@@ -3,6 +3,7 @@
 // the `coxswain` command that does the same job. Pure.
 
 #include <functional>
+#include <map>
 #include <span>
 #include <string>
 #include <vector>
@@ -34,5 +35,9 @@ base::Result<ProgramArguments> translate_program(const Invocation& invocation);
 
 // A line for each flag that is accepted.
 std::string describe_flags(Component component);
+
+// Upstream's defaults that differ from Coxswain's. These flags have the same names in both. The
+// authorization-mode does not apply beside an authorization-config.
+std::map<std::string, std::vector<std::string>> upstream_defaults(Component component);
 
 }  // namespace hosts::upstream_flags

@@ -203,7 +203,7 @@ def a_configuration_file_means_the_same_as_to_etcd() -> None:
         equal(os.path.exists("ignored"), False)
         stop_all()
     contains(member.said(), "ignoring the unknown key proxy-failure-wait")
-    shutil.rmtree("coxswain-data")
+    equal(os.path.exists("file6.etcd/identity"), True)
     fails(["./etcd", "--name=file4"], "file4.etcd/member is not a newly restored etcd directory")
     for text, message in {
         "[a]": "expected keys",

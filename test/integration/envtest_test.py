@@ -18,7 +18,8 @@ for program in "kube-apiserver", "etcd":
 # Starts its arguments, commands in JSON, as its children, says their ids, and waits to be killed.
 PARENT = """
 import json, signal, subprocess, sys, time
-signal.signal(signal.SIGHUP, signal.SIG_DFL)  # under nohup, they would outlive their parent
+for ignored in signal.SIGHUP, signal.SIGINT:  # in the background, they would outlive their parent
+    signal.signal(ignored, signal.SIG_DFL)
 print(*(subprocess.Popen(json.loads(c), stderr=subprocess.DEVNULL).pid for c in sys.argv[1:]), flush=True)
 time.sleep(600)
 """

@@ -9,6 +9,7 @@ import shlex
 import signal
 import socket
 import subprocess
+import sys
 import time
 
 from harness import COXSWAIN, SOURCE, Skip, contains, equal, eventually, free_port, kubectl, main, run, scratch
@@ -234,6 +235,39 @@ def a_detached_etcd_outlives_its_launcher_and_reads_its_variables():
     equal("parent" in pathlib.Path("detached.log").read_text(), False)
 
 
+def etcd_outlives_the_script_that_starts_it():
+    """Only a test fixture follows its parent, and not if that has put it into the background."""
+    in_foreground = "import signal, subprocess, sys, time; signal.signal(2, signal.SIG_DFL); " + (
+        "print(subprocess.Popen(sys.argv[1:], stdout=-3, stderr=-3).pid); time.sleep(1)"
+    )
+    lasting, fixture = plain_etcd("lasting"), plain_etcd("fixture")
+    pids = [
+        run("sh", "-c", fixture[1] + " --unsafe-no-fsync >/dev/null 2>&1 & echo $!; sleep 1"),
+        run(sys.executable, "-c", in_foreground, *lasting[1].split()),
+    ]
+    time.sleep(0.5)
+    for pid, (url, _) in zip(pids, (fixture, lasting)):
+        eventually("it serves", lambda url=url: etcdctl(url, "put k v"), seconds=10)
+        os.kill(int(pid), signal.SIGKILL)
+
+
+def omitted_flags_have_upstreams_defaults():
+    url, line = plain_etcd("defaults")
+    start(line)
+    port = free_port()
+    pathlib.Path("tokens.csv").write_text("secret,system:node:n,1,system:nodes\n")
+    start(f"""./kube-apiserver --etcd-servers={url} --secure-port={port} --token-auth-file=tokens.csv
+        --tls-cert-file=root.crt --tls-private-key-file=root.key --disable-admission-plugins=ServiceAccount""")
+    node = f"--server=https://127.0.0.1:{port} --certificate-authority=ca.crt --token=secret".split()
+    service = "get service kubernetes -o jsonpath={.spec.clusterIP}".split()
+    equal(eventually("it serves", lambda: kubectl(*node, *service)), "10.0.0.1")
+    kubectl(*node, "run", "plain", "--image=none")
+    contains(
+        kubectl(*node, "run", "root", "--image=none", "--privileged", check=False)[1], "disallowed by cluster policy"
+    )
+    contains(run("curl", "-s", "--cacert", "ca.crt", f"https://127.0.0.1:{port}/api"), "Unauthorized")
+
+
 def errors_name_the_flag():
     fails("./etcd --name=a", "both ETCD_NAME and --name", ETCD_NAME="b")
     fails("./etcd --enable-v2", "--enable-v2")
@@ -259,6 +293,8 @@ main(
         a_first_start_that_failed_may_be_followed_by_other_flags,
         the_datastore_may_be_on_a_unix_socket,
         a_detached_etcd_outlives_its_launcher_and_reads_its_variables,
+        etcd_outlives_the_script_that_starts_it,
+        omitted_flags_have_upstreams_defaults,
         errors_name_the_flag,
     ]
 )

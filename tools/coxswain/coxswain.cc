@@ -387,12 +387,14 @@ Exit run_as(const tools::UpstreamProgram& program) {
         *std::ranges::find(kCommands, std::string_view(program.command), &Command::name);
     sigset_t signals;
     block_signals(&signals);
-    program.follow_parent();
     CLI::App app;
     tools::CommandFlags flags(app, command.id | program.own_flags, command.name);
     TRY(const bool runs, program.configure(std::span(g_command_line).subspan(1), app, flags));
     if (!runs) return 0;
-    if (!flags.reader().config.is_test_fixture) base::use_huge_pages_when_busy();
+    if (flags.reader().config.is_test_fixture)
+        tools::UpstreamProgram::follow_parent();
+    else
+        base::use_huge_pages_when_busy();
     return run_command(command, flags.reader(), signals);
 }
 

@@ -102,10 +102,9 @@ base::Status complete_etcd(ConfigReader& reader) {
     config->is_etcd = true;
     config->is_test_fixture = store.without_fsync;
     TRY_VOID(complete_listeners(config));
-    // It must not start empty beside etcd's default directory.
-    if (std::error_code ec; !reader.given().contains("data-dir") &&
-                            !std::filesystem::exists(store.data_dir, ec) &&
-                            std::filesystem::exists(config->name + ".etcd", ec))
+    // It must not start empty beside data in Coxswain's default directory.
+    if (std::error_code ec;
+        !reader.given().contains("data-dir") && !std::filesystem::exists(store.data_dir, ec))
         store.data_dir = config->name + ".etcd";
     if (store.initial_cluster.size() == 1) store.initial_cluster.clear();
     store.restored_cluster = store.initial_cluster;

@@ -64,7 +64,8 @@ void CommandFlags::add_flag(const SettingDeclaration& setting, Commands commands
         flag->envname(variable_of(setting.name));
 }
 
-base::Status CommandFlags::read(std::string_view log_name) {
+base::Status CommandFlags::read(std::string_view log_name,
+                                const std::function<void(ConfigReader&)>& add_defaults) {
     const auto add_flags = [&](bool from_environment) {
         for (const SettingDeclaration& setting : reader_.table().all()) {
             const CLI::Option* flag = app_.get_option("--" + setting.name);
@@ -79,6 +80,7 @@ base::Status CommandFlags::read(std::string_view log_name) {
     add_flags(false);
     if (!config_file_.empty()) TRY_VOID(reader_.add_config_file(config_file_));
     add_flags(true);
+    if (add_defaults) add_defaults(reader_);
     TRY_VOID(reader_.apply());
 
     const Config& config = reader_.config;

@@ -2,6 +2,7 @@
 // CommandFlags: the settings of one command of `coxswain` as the flags of a CLI11 App. That library
 // only splits the command line, and prints the help. Main thread.
 
+#include <functional>
 #include <list>
 
 #include "hosts/settings/config_reader.h"
@@ -19,7 +20,9 @@ class CommandFlags {
 
     // After the App has parsed the command line. Flags take precedence over the file of --config,
     // and that over the environment. It also sets up the log, the metrics and /flagz.
-    base::Status read(std::string_view log_name = {});
+    // `add_defaults`, if set, is called after those three have been added.
+    base::Status read(std::string_view log_name = {},
+                      const std::function<void(ConfigReader&)>& add_defaults = {});
 
     ConfigReader& reader() { return reader_; }
 

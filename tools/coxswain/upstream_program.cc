@@ -15,6 +15,7 @@
 #include "client/diagnostics/pages.h"
 #include "hosts/node/host_api.h"
 #include "hosts/upstream_flags/program.h"
+#include "hosts/upstream_flags/table.h"
 #include "kvstore/node.h"
 #include "net/pki.h"
 #include "scheduler/configuration.h"
@@ -51,6 +52,18 @@ base::Status use_certificate_in(const std::string& directory, ApiConfig* api) {
     return net::write_key_pair(pair, stem);
 }
 
+// For the settings that no flag, file or variable has given.
+void add_upstream_defaults(Component component, ConfigReader& reader) {
+    auto defaults = hosts::upstream_flags::upstream_defaults(component);
+    if (reader.given().contains("authorization-config")) defaults.erase("authorization-mode");
+    // Their host names do not resolve.
+    if (reader.given().contains("hollow-nodes")) defaults.erase("kubelet-preferred-address-types");
+    for (const auto& [name, values] : defaults) {
+        const auto items = hosts::upstream_flags::split_fields(values.back(), ',');
+        reader.add(name, {.values = {items.begin(), items.end()}});
+    }
+}
+
 base::Status complete_kube_apiserver(Config* c) {
     ApiConfig& api = c->api;
     if (c->store_endpoints.empty()) return base::invalid_argument("--etcd-servers is required");
@@ -58,6 +71,8 @@ base::Status complete_kube_apiserver(Config* c) {
     for (const std::string& mode : std::exchange(api.authorization.modes, {}))
         if (std::ranges::count(api.authorization.modes, mode) == 0)
             api.authorization.modes.push_back(mode);
+    if (std::ranges::count(api.enabled_admission, "NodeRestriction") == 0)
+        api.disabled_admission.emplace_back("NodeRestriction");
     if (api.flow.max_requests_inflight + api.flow.max_mutating_requests_inflight == 0)
         api.flow.max_requests_inflight = 1'000'000;  // upstream's "no limit"
     if (api.listen_api.starts_with("localhost:"))
@@ -158,7 +173,8 @@ base::Result<bool> UpstreamProgram::configure(std::span<const std::string> argum
     } catch (const CLI::ParseError& error) {
         return base::invalid_argument(error.what());
     }
-    TRY_VOID(flags.read(component_name(component)));
+    TRY_VOID(
+        flags.read(component_name(component), std::bind_front(add_upstream_defaults, component)));
     for (const std::string& note : translated.notes)
         LOG_INFO("main", "{}", note);
     for (const std::string& warning : translated.warnings)
@@ -171,12 +187,14 @@ base::Result<bool> UpstreamProgram::configure(std::span<const std::string> argum
     return true;
 }
 
-void UpstreamProgram::follow_parent() const {
-    struct sigaction on_hangup {};
-    ::sigaction(SIGHUP, nullptr, &on_hangup);
-    const bool is_detached = ::getsid(0) == ::getpid() || on_hangup.sa_handler == SIG_IGN;
-    if (is_detached || (component != Component::kEtcd && component != Component::kApiServer))
-        return;
+void UpstreamProgram::follow_parent() {
+    const auto is_ignored = [](int signal) {
+        struct sigaction action {};
+        ::sigaction(signal, nullptr, &action);
+        return action.sa_handler == SIG_IGN;
+    };
+    // nohup ignores SIGHUP, and a script ignores SIGINT in what it starts with "&".
+    if (::getsid(0) == ::getpid() || is_ignored(SIGHUP) || is_ignored(SIGINT)) return;
     // PR_SET_PDEATHSIG would also fire when the parent's thread ends.
     std::thread([parent = ::getppid()] {
         while (::getppid() == parent)

@@ -24,9 +24,9 @@ struct UpstreamProgram {
     base::Result<bool> configure(std::span<const std::string> arguments, CLI::App& app,
                                  CommandFlags& flags) const;
 
-    // A test that is killed must not leave its etcd and kube-apiserver behind, so these two get
-    // SIGTERM when their parent exits, unless they were detached. Block the signal first.
-    void follow_parent() const;
+    // For a test fixture, which a killed test must not leave behind: the process gets SIGTERM when
+    // its parent exits, unless it was started to run in the background. Block the signal first.
+    static void follow_parent();
 };
 
 }  // namespace tools
