@@ -77,6 +77,9 @@ constexpr ConditionRule kConditionRules[] = {
      "Run kubectl describe namespace for what remains. Start the controller that owns a finalizer, "
      "or else remove that finalizer.",
      seconds(0), minutes(1)},
+    {ConditionType::kNoFsync, "no-fsync", "runs without fsync, so a power loss destroys its data",
+     "Remove the setting unsafe-no-fsync, unless the data is disposable.", seconds(0),
+     kUntilSuccess},
     {ConditionType::kNodePorts, "node-ports", "has no free node port for a new Service",
      "Delete Services, or extend service-node-port-range.", seconds(0), minutes(1)},
     {ConditionType::kPodCidrs, "pod-cidrs", "has no free pod CIDR for a Node",

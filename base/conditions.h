@@ -39,6 +39,7 @@ enum class ConditionType : std::uint8_t {
     kManifests,
     kMemory,
     kNamespace,
+    kNoFsync,
     kNodePorts,
     kPodCidrs,
     kPort,

@@ -94,7 +94,9 @@ std::string member_warning(const base::ProcessStatus& process,
         warnings.emplace_back(
             "alarm DIVERGED: this member's data has differed from the others'; see its log");
     for (const base::Condition& condition : process.conditions)
-        if (condition.is(base::ConditionType::kMemory))
+        if (condition.is(base::ConditionType::kNoFsync))
+            warnings.emplace_back(condition.problem);
+        else if (condition.is(base::ConditionType::kMemory))
             warnings.emplace_back(
                 "the stored objects approach the memory limit: raise --memory-limit, or delete "
                 "objects");

@@ -247,6 +247,14 @@ def no_file_is_open_to_other_users():
     equal(open_to_others(), [])
 
 
+def a_member_without_fsync_says_so():
+    stop()
+    start("--unsafe-no-fsync")
+    contains(open(root + "/log").read(), "runs without fsync")
+    contains(run(COXCTL, "status", "--endpoints", client), "runs without fsync")
+    contains(http("/metrics")[1], 'coxswain_standing_conditions{type="no-fsync"} 1')
+
+
 def history_goes_by_itself():
     stop()
     code, out = run(COXSWAIN, "store", "--insecure", "--data-dir", root + "/d", "--listen-client", client, "--auto-compaction-retention", "1x", check=False)
@@ -267,4 +275,4 @@ def history_goes_by_itself():
 main([limits_are_flags, a_full_quota_stops_writes_only, room_is_made_and_the_alarm_disarmed,
       corruption_by_hand_stops_writes_until_it_is_disarmed, health_by_grpc, a_streamed_range_is_the_unary_one_in_pieces,
       there_is_nothing_to_downgrade_to, a_web_page_can_neither_write_nor_read, a_web_page_cannot_write_through_an_insecure_api_server,
-      no_file_is_open_to_other_users, history_goes_by_itself])
+      no_file_is_open_to_other_users, a_member_without_fsync_says_so, history_goes_by_itself])

@@ -8,6 +8,7 @@
 #include <stop_token>
 #include <utility>
 
+#include "base/conditions.h"
 #include "base/file.h"
 #include "base/log.h"
 #include "base/metrics.h"
@@ -432,7 +433,12 @@ base::Result<std::unique_ptr<StoreRole>> StoreRole::start(const Config& config) 
         impl->etcd = kvstore::RemoteClientOptions{{endpoint}, config.store.etcd_tls.client()};
         return impl;
     }
-    if (config.store.without_fsync) base::do_without_syncs();
+    if (config.store.without_fsync) {
+        base::do_without_syncs();
+        base::report_failure(base::ConditionType::kNoFsync, "", "");
+        LOG_WARN("store", "--unsafe-no-fsync: this member {}",
+                 base::Condition::of(base::ConditionType::kNoFsync).problem);
+    }
     impl->duties = std::make_shared<HostDuties>(config);
     TRY(kvstore::MemberOptions options, member_options(config, impl->duties));
     TRY_VOID(prepare_directory(config));
