@@ -67,8 +67,15 @@ base::Result<std::string> SnapshotSeries::add(SnapshotExport& store,
         return copied.error();
     }
     TRY_VOID(base::sync_directory(options_.directory));
+    if (options_.keep == 0) return path;
+    // The directory outlives a cluster, and may hold the only copies of an earlier one's data.
+    TRY(const SnapshotOrigin own, SnapshotOrigin::read(path));
     auto all = files();
-    for (std::size_t i = 0; options_.keep > 0 && i + options_.keep < all.size(); ++i)
+    std::erase_if(all, [&](const std::string& file) {
+        const auto origin = SnapshotOrigin::read(file);
+        return !origin || origin->cluster != own.cluster;
+    });
+    for (std::size_t i = 0; i + options_.keep < all.size(); ++i)
         ::unlink(all[i].c_str());
     return path;
 }

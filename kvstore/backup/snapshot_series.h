@@ -1,6 +1,6 @@
 #pragma once
 // SnapshotSeries: snapshots of a store in one directory, called by their time; the oldest go. Files
-// of other names are left alone. Blocking; one thread at a time.
+// of other names or other clusters are left alone. Blocking; one thread at a time.
 
 #include <chrono>
 #include <string>
@@ -15,7 +15,7 @@ class SnapshotSeries {
     struct Options {
         std::string directory;
         std::string name;      // the files are NAME-20261231T235900Z.db
-        std::size_t keep = 0;  // the newest; 0: all
+        std::size_t keep = 0;  // the newest of the cluster that adds one; 0: all
     };
     explicit SnapshotSeries(Options options) : options_(std::move(options)) {}
 

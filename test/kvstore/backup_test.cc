@@ -11,6 +11,7 @@
 #include "kvstore/backup/bolt_writer.h"
 #include "kvstore/backup/snapshot_export.h"
 #include "kvstore/backup/snapshot_file.h"
+#include "kvstore/backup/snapshot_series.h"
 #include "kvstore/mvcc/schema.h"
 #include "kvstore/proto/auth.pb.h"
 #include "mvcc_fixture.h"
@@ -325,6 +326,19 @@ TEST_F(SnapshotExportTest, LeasesUsersAndRolesComeAlong) {
     }));
     EXPECT_EQ(file()->auth()->SerializeAsString(), state.SerializeAsString());
     EXPECT_EQ(summary().users, 1U);
+}
+
+TEST_F(SnapshotExportTest, ASeriesDeletesOnlyTheSnapshotsOfItsOwnCluster) {
+    const SnapshotSeries series({.directory = directory_ / "snapshots", .name = "m", .keep = 2});
+    auto now = std::chrono::system_clock::now();
+    const auto add = [&](std::uint64_t cluster) {
+        SnapshotExport content(db_, {.cluster = cluster});
+        return series.add(content, now += std::chrono::hours(1)).value();
+    };
+    const std::string earlier_cluster = add(1);
+    add(2);
+    const std::vector<std::string> kept = {earlier_cluster, add(2), add(2)};
+    EXPECT_EQ(series.files(), kept);
 }
 
 TEST_F(SnapshotExportTest, DamageIsTold) {
