@@ -6,8 +6,10 @@
 #include "base/program.h"
 #include "hosts/coordination/put_at.h"
 #include "hosts/migration/migrating_node.h"
+#include "hosts/node/cluster_keys.h"
 #include "hosts/node/host_store.h"
 #include "hosts/objects/derived_objects.h"
+#include "hosts/operations/recovery.h"
 #include "hosts/system/own_address.h"
 #include "hosts/system/progress.h"
 #include "hosts/system/retry.h"
@@ -185,6 +187,9 @@ base::Status start_stock_pods(MigratingNode* node) {
         say("set kubernetesVersion in the ConfigMap kubeadm-config to kube-apiserver's, and delete "
             "the ClusterRoleBinding {}: {}",
             hosts::kAdminGroup, done.error().message);
+    if (const auto host = MasterHost::open(node->options.host.directory))
+        TRY_VOID(keep_cluster_keys(
+            *host, fs::path(safety_snapshot_path(*host, "rollback")).replace_extension(), true));
     return node->remove_host();
 }
 

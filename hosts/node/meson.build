@@ -1,5 +1,6 @@
 # This host's control-plane node, and its calls to the cluster.
 sources += files(
+  'cluster_keys.cc',
   'cluster_lock.cc',
   'config_check.cc',
   'host_api.cc',

@@ -8,6 +8,7 @@
 #include "hosts/doctor/doctor.h"
 #include "hosts/engine/host_change.h"
 #include "hosts/engine/joint_change.h"
+#include "hosts/node/cluster_keys.h"
 #include "hosts/node/lineage.h"
 #include "hosts/node/live_cluster.h"
 #include "hosts/operations/recovery.h"
@@ -23,7 +24,7 @@ namespace {
 base::Error only_node_error() {
     return failed_precondition(
         "this is the cluster's only control-plane node; add --delete-cluster to delete it and "
-        "all cluster data. A last snapshot and its key remain on this host");
+        "all cluster data. A last snapshot and the keys remain on this host");
 }
 
 // The ID of this host's member, or 0 if there is none to remove.
@@ -59,18 +60,35 @@ bool is_only_voter(const MasterHost& host) {
     return peers && peers->client_urls.empty() && !replaced_by(host.data_dir());
 }
 
-// Whether this host has data, and the other members show no quorum, which would have all of it.
+bool has_database(const MasterHost& host) {
+    std::error_code ec;
+    return fs::exists(host.data_dir() + "/db", ec) || ec;
+}
+
+// --force keeps this node a member, so the others may need its vote.
+base::Status check_cluster_survives(const MasterHost& host) {
+    if (has_database(host) && is_only_voter(host)) return only_node_error();
+    if (!host.runs()) return {};
+    const auto members = member_states(gather_facts(host, {.is_quick = true}));
+    if (!has_quorum_without(members, "") || has_quorum_without(members, host.name())) return {};
+    return failed_precondition(
+        "this node's cluster has a quorum, and would lose it without this node; see coxctl "
+        "doctor. To end that cluster, add --delete-cluster");
+}
+
+// Whether the other members show a quorum, which has all of this node's data, and its cluster.key.
 // Several nodes may leave at once, so this one's member must have stopped.
-bool has_last_copy(const MasterHost& host) {
-    if (std::error_code ec; !fs::exists(host.data_dir() + "/db", ec) && !ec) return false;
+bool quorum_has_copy(const MasterHost& host) {
     const auto own = decode_identity(base::read_file(host.data_dir() + "/identity").value_or(""));
     const std::vector<std::string> others = host.known_voters();
-    if (others.empty() || replaced_by(host.data_dir())) return true;
+    if (others.empty() || replaced_by(host.data_dir())) return false;
     // An election may be in progress.
-    return !retry_for(base::Millis(2000), [&] {
+    const auto member = retry_for(base::Millis(2000), [&] {
         return find_quorum(host, {others.begin(), others.end()}, base::Millis(3000),
                            own.value_or(Identity()).cluster);
     });
+    // An agent responds only to a caller that has its cluster.key.
+    return member && call_node(host, {.name = *member, .client_url = *member}, "report");
 }
 
 // A rename needs neither free space nor readable data.
@@ -88,25 +106,24 @@ base::Result<std::string> set_data_aside(const MasterHost& host, const base::Err
     return kept;
 }
 
-base::Status save_last_copy(const MasterHost& host) {
-    const auto saved = salvage_data(host, "before-leave");
-    TRY(const std::string data, saved ? saved->file : set_data_aside(host, saved.error()));
-    const std::string key = fs::path(data).replace_extension(".key");
-    const auto text = base::read_file(host.files().path("cluster.key"));
-    if (!text && text.error().code != base::Code::kNotFound) return text.error();
-    if (text) TRY_VOID(base::write_file_atomic(key, *text, 0600));
-    say("no other member is known to have this node's data, so it is saved in {}{}. Delete what "
-        "you do not need, because it holds the cluster's Secrets",
-        data, text ? ", and its key in " + key : "");
-    return {};
+// Keeps what only this host may have. `is_last` if no quorum is known to have its data and key.
+base::Status keep_last_copies(const MasterHost& host, bool is_last) {
+    fs::path kept = safety_snapshot_path(host, "leave");
+    if (is_last && has_database(host)) {
+        const auto saved = salvage_data(host, "before-leave");
+        TRY(kept, saved ? saved->file : set_data_aside(host, saved.error()));
+        say("no other member is known to have this node's data, so it is saved in {}. Delete it "
+            "when you do not need it, because it holds the cluster's Secrets",
+            kept.string());
+    }
+    return keep_cluster_keys(host, kept.replace_extension(), is_last);
 }
 
 void list_remains(const MasterHost& host) {
     std::error_code missing;
     if (const std::string snapshots = host.state() + "/snapshots";
         !fs::is_empty(snapshots, missing) && !missing)
-        say("its snapshots remain in {}. Restoring one needs a copy of cluster.key. Any taken "
-            "without encryption hold Secrets in plaintext",
+        say("its snapshots remain in {}. Any taken without encryption hold Secrets in plaintext",
             snapshots);
     for (const auto& entry : fs::directory_iterator(host.state(), missing))
         if (entry.path().extension() == ".db" || entry.path().stem().string().starts_with("data-"))
@@ -160,12 +177,7 @@ base::Status leave_host(const MasterHost& host, const LeaveOptions& options) {
     TRY(const auto lock, options.dry_run ? nullptr : lock_host(host.files().directory()));
     bool has_other_copy = false;
     if (options.force) {
-        if (!options.deletes_cluster && is_only_voter(host)) {
-            // Scripts rely on --force alone, as before a restore.
-            if (is_interactive()) return only_node_error();
-            say("warning: this is the cluster's only control-plane node, so this deletes the "
-                "cluster");
-        }
+        if (!options.deletes_cluster) TRY_VOID(check_cluster_survives(host));
         TRY_VOID(options.before());
     } else {
         TRY(has_other_copy, leave_cluster(host, options));
@@ -174,16 +186,14 @@ base::Status leave_host(const MasterHost& host, const LeaveOptions& options) {
         if (!has_other_copy)
             fmt::print("save a snapshot and its key in {}, unless other members have a quorum\n",
                        host.state());
-        fmt::print(
-            "stop it, and delete {} and the files that coxctl created in {}, including "
-            "cluster.key\n",
-            host.data_dir(), host.files().directory());
+        fmt::print("stop it, and delete {} and the files that coxctl created in {}\n",
+                   host.data_dir(), host.files().directory());
         return {};
     }
     list_remains(host);
     TRY_VOID(host.set_vip_service(false));
     TRY_VOID(host.stop());
-    if (!has_other_copy && has_last_copy(host)) TRY_VOID(save_last_copy(host));
+    TRY_VOID(keep_last_copies(host, !has_other_copy && !quorum_has_copy(host)));
     TRY_VOID(host.remove());
     say("{} is no longer a control-plane node", host.name());
     return {};

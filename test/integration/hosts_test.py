@@ -284,7 +284,7 @@ def a_snapshot_makes_a_cluster_on_an_empty_host():
     snapshot, key, steps = ROOT / "all.db", (a.dir / "cluster.key").read_text().strip(), page(a, "lost-all")
     a.coxctl("snapshot", "save", snapshot)
     for host in (a, d):
-        host.kill(), host.coxctl("leave", "--force")
+        host.kill(), host.coxctl("leave", "--force", "--delete-cluster")
     before = set(b.dir.rglob("*"))  # its snapshots
     code, out = b.create("restore", snapshot, "--cluster-key", "bm9uZQ==", check=False)
     contains(out, "--cluster-key: expected")

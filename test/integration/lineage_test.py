@@ -45,7 +45,7 @@ def has_stepped_down(host, successor):
 
 def wipe(host):
     host.boot()
-    host.coxctl("leave", "--force")
+    host.coxctl("leave", "--force", "--delete-cluster")
 
 
 def lost_hosts_that_return_after_a_recovery_stop():
@@ -65,13 +65,14 @@ def lost_hosts_that_return_after_a_recovery_stop():
 
 
 def a_replaced_node_saves_its_data_and_joins_the_successor():
-    saved = re.search(r"saved in (\S+), and its key in (\S+)\. ", m2.coxctl("leave", "--force", errors=True))
+    saved = re.search(r"(?s)saved in (\S+)\. .*kept cluster.key as (\S+),", m2.coxctl("leave", "--force", errors=True))
     shutil.copy(saved[1], SHARED / "left.db"), shutil.copy(saved[2], SHARED / "left.key")
     wipe(m3)
     for host in m2, m3:
         host.join(m1)
     m1.is_healthy()
-    equal("saved" in m3.coxctl("leave", errors=True), False, "the others have the data")
+    equal(re.findall("saved|kept", m3.coxctl("leave", errors=True)), [], "the others have the data and the key")
+    m2.fails("leave", "--force", reason="would lose it without this node")
     m3.join(m1)
 
 
@@ -152,17 +153,30 @@ def nodes_that_leave_together_keep_a_copy():
     for host in m1, m2:
         host.join(spare)
     write(m1, "last")
-    results = together([spare, m1, m2], "coxctl leave --force")
+    results = together([spare, m1, m2], "coxctl leave --force --delete-cluster")
     equal([code for code, _ in results], [0] * 3, results)
-    equal(sum("and its key in" in output for _, output in results) >= 2, True, f"a quorum of copies: {results}")
+    equal(sum("kept cluster.key as" in output for _, output in results) >= 2, True, f"a quorum of copies: {results}")
 
 
 def unreadable_data_is_set_aside_as_it_is():
     m1.create("init")
     m1.coxctl("stop")
     (m1.dir / "state/data/identity").write_text("damaged")
-    kept = re.search(r"it is saved in (\S+),", m1.coxctl("leave", "--force", errors=True))[1]
+    kept = re.search(r"it is saved in (\S+)\. ", m1.coxctl("leave", "--force", "--delete-cluster", errors=True))[1]
     m1.run("test", "-d", f"{kept}/db", "-a", "-s", f"{kept}.key")
+
+
+def the_advice_for_a_lost_disk_keeps_every_key():
+    m2.run("find", m2.disk, "-mindepth", 1, "-delete")
+    m2.create("init")
+    keys = {m2.read("cluster.key")}
+    m2.coxctl("revoke", "keys")
+    keys.add(m2.read("cluster.key"))
+    m2.coxctl("stop")
+    shutil.rmtree(m2.dir / "state/data")
+    m2.fails("start", reason="run coxctl leave --force")
+    m2.coxctl("leave", "--force")
+    equal({file.read_text() for file in m2.dir.glob("state/before-leave-*")}, keys)
 
 
 main(
@@ -177,5 +191,6 @@ main(
         a_promoted_standby_stops_members_whose_disks_were_rolled_back,
         nodes_that_leave_together_keep_a_copy,
         unreadable_data_is_set_aside_as_it_is,
+        the_advice_for_a_lost_disk_keeps_every_key,
     ]
 )

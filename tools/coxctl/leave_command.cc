@@ -49,14 +49,14 @@ void add_leave_command(CLI::App& app) {
         leave);
     add_dry_run_flag(command, &leave_flags.dry_run);
     command->add_flag("--delete-cluster", leave_flags.deletes_cluster,
-                      "Allow removing the only control-plane node, which deletes the cluster.");
+                      "Allow removing the only control-plane node, which deletes the cluster, or "
+                      "with --force a node that the quorum needs.");
     command->add_flag("--delete-volumes", leave_flags.deletes_volumes,
                       "Also delete the data of this worker's local PersistentVolumes.");
     command->add_flag(
         "--force", leave_flags.force,
         "Do not change the cluster. If it still exists, it keeps this node as a member "
-        "until coxctl member remove. On a terminal, the only control-plane node also "
-        "needs --delete-cluster.");
+        "until coxctl member remove.");
 }
 
 }  // namespace tools

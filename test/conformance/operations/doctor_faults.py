@@ -299,7 +299,7 @@ def a_restore_into_another_subnet() -> None:
     a.coxctl("snapshot", "save", SHARED / "b.db")
     restore = f"coxctl restore {SHARED}/b.db --cluster-key {shutil.copy(a.dir / 'cluster.key', SHARED)}"
     for node in nodes:
-        node.coxctl("leave", "--force")
+        node.coxctl("leave", "--force", "--delete-cluster")
     b.run("ip", "address", "add", "10.77.0.8/24", "dev", "eth0")
     contains(c.shell(restore)[1], "another host already uses it")
     c.shell("ip address flush eth0; ip address add 10.78.0.13/24 dev eth0; ip route add default via 10.78.0.1")
@@ -319,7 +319,7 @@ def a_recovery_on_a_dedicated_disk() -> None:
     eventually("the last resort", lambda: "coxctl recover" in str(a.diagnosis()))
     a.coxctl("recover")
     cure_all(a)
-    a.coxctl("leave", "--force")
+    a.coxctl("leave", "--force", "--delete-cluster")
     equal(a.run("ls", data), "lost+found\n")
 
 

@@ -165,14 +165,14 @@ def leave_recover_and_restore() -> None:
     equal(re.findall("haproxy|keepalived|cox", c.run("ps", "-e")), [])
     served_by(a, b)
     contains(c.coxctl("restore", BACKUP, "--cluster-key", a.dir / "cluster.key", check=False)[1], "serves the VIP")
-    a.coxctl("leave", "--force")
+    a.coxctl("leave", "--force", "--delete-cluster")
     b.coxctl("recover")
     served_by(b)
     a.join(b)
     served_by(a, b)
     key = (a.dir / "cluster.key").read_text().strip()
     for node in a, b:
-        node.coxctl("leave", "--force")
+        node.coxctl("leave", "--force", "--delete-cluster")
     c.create("restore", BACKUP, "--cluster-key", key)
     a.join(c)
     served_by(a, c)
@@ -180,7 +180,7 @@ def leave_recover_and_restore() -> None:
 
 def a_cluster_without_a_vip_gets_one() -> None:
     for node in a, c:
-        node.coxctl("leave", "--force")
+        node.coxctl("leave", "--force", "--delete-cluster")
     a.create("init")
     b.join(a)
     (namespaces.DISKS / "spec.yaml").write_text(a.coxctl("config", "get") + f"vip: {FLOATING}\n")
@@ -196,7 +196,7 @@ def a_cluster_without_a_vip_gets_one() -> None:
 
 def an_ipv6_vip() -> None:
     for i, node in enumerate((a, b), 1):
-        node.coxctl("leave", "--force")
+        node.coxctl("leave", "--force", "--delete-cluster")
         node.run("ip", "address", "add", f"fd77::{i}/64", "dev", "eth0", "nodad")
     contains(a.coxctl("init", "--address=fd77::1", "--vip=fd77::2", check=False)[1], "already uses it")
     a.coxctl(
@@ -220,7 +220,7 @@ def an_ipv6_vip() -> None:
 
 def a_joining_node_inherits_the_wildcard_that_kube_vip_needs() -> None:
     for node in a, b:
-        node.coxctl("leave", "--force")
+        node.coxctl("leave", "--force", "--delete-cluster")
     a.create("init")
     config = a.dir / "config.yaml"
     config.write_text(re.sub("listen-api: .*", "listen-api: 0.0.0.0:6443", config.read_text()))
