@@ -121,6 +121,11 @@ base::Status replace_stateless_pods(MigratingNode* node) {
     if (node->step == MigrationStep::kNone) {
         TRY_VOID(node->check_cluster());
         TRY_VOID(node->kubeadm.verdict());
+        std::vector<std::string> warnings;
+        TRY_VOID(in_context(rehearse_migration(node, &warnings), "the rehearsal failed"));
+        for (const std::string& warning : warnings)
+            say("warning: {}", warning);
+        TRY_VOID(node->kubeadm.verdict());
         TRY(const MasterHost host, node->plan_host());
         TRY_VOID(node->save_step(MigrationStep::kWritingFiles));
         TRY_VOID(take_turn(*node));
