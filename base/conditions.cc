@@ -97,6 +97,11 @@ constexpr ConditionRule kConditionRules[] = {
      minutes(1)},
     {ConditionType::kSnapshot, "backup", "cannot save snapshots",
      "Correct that on this node. It tries again within five minutes.", seconds(0), kUntilSuccess},
+    {ConditionType::kSplitCluster, "split-cluster",
+     "serves beside a second cluster, after a recovery or a restore",
+     "Run coxctl recover --keep-this-cluster on a node of the cluster that you want to keep. The "
+     "other one then stops, and its nodes keep their data.",
+     seconds(0), kUntilSuccess, true},
     {ConditionType::kUpload, "upload", "cannot upload snapshots",
      "Correct the bucket or the snapshot-s3 settings, and test them with coxctl snapshot save "
      "s3://BUCKET/PREFIX.",

@@ -47,6 +47,7 @@ enum class ConditionType : std::uint8_t {
     kServiceIps,
     kSlowDisk,
     kSnapshot,
+    kSplitCluster,
     kUpload,
     kWatchCache,
 };

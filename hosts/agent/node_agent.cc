@@ -75,7 +75,9 @@ class Agent final : public NodeAgent {
   public:
     Agent(base::Loop& loop, RunningNode node)
         : node_(std::move(node)),
-          lineage_(loop, node_.host, node_.options.store, node_.options.members),
+          lineage_(loop, node_.host,
+                   {node_.options.store, node_.options.members, node_.options.has_leader,
+                    [this](auto work) { pool(Queue::kQuick).submit(std::move(work)); }}),
           trial_timer_(loop),
           tasks_(loop) {
         if (const auto patience = ConfigTrial(node_.options.directory).patience())
@@ -96,10 +98,14 @@ class Agent final : public NodeAgent {
     bool may_serve() const override { return node_.follower->may_serve() && lineage_.may_serve(); }
     void note_started() override { node_.follower->note_started(); }
 
+    base::Awaitable<void> serve_lineage(std::shared_ptr<net::Exchange> exchange) override {
+        return lineage_.serve(std::move(exchange), false);
+    }
+
     base::Awaitable<void> serve(std::shared_ptr<net::Exchange> exchange) override {
         if (!exchange->peer() || !exchange->peer()->verified)
             co_return exchange->respond(net::Response::of(401, "a client certificate is required"));
-        if (exchange->target() == kLineagePath) co_return co_await lineage_.serve(exchange);
+        if (exchange->target() == kLineagePath) co_return co_await lineage_.serve(exchange, true);
         const Route* route =
             std::ranges::find(kRoutes, exchange->target().substr(kNodePath.size()), &Route::name);
         if (route == std::end(kRoutes))

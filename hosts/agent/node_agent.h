@@ -26,6 +26,7 @@ class NodeAgent {
         std::function<std::optional<std::string>()> upload_error;
         std::shared_ptr<kvstore::Client> store;             // of the loop
         std::function<std::vector<std::string>()> members;  // their client URLs; on the loop
+        std::function<bool()> has_leader;                   // on the loop
     };
     // Fails if coxctl has not set up the directory.
     static base::Result<std::unique_ptr<NodeAgent>> start(base::Loop& loop, Options options);
@@ -40,6 +41,8 @@ class NodeAgent {
 
     // For paths below kNodePath.
     virtual base::Awaitable<void> serve(std::shared_ptr<net::Exchange> exchange) = 0;
+    // For kLineagePath on the API port, from a loop that ends before stop().
+    virtual base::Awaitable<void> serve_lineage(std::shared_ptr<net::Exchange> exchange) = 0;
 };
 
 }  // namespace tools

@@ -12,6 +12,7 @@
 #include "base/log.h"
 #include "hosts/agent/operations.h"
 #include "hosts/backup/snapshot_contents.h"
+#include "hosts/keys/join.h"
 #include "hosts/node/config_check.h"
 #include "hosts/node/host_api.h"
 #include "hosts/node/self_restart.h"
@@ -130,12 +131,13 @@ NodeResult stage_restore(const RunningNode& node, const json::value& request) {
         [&](const kvstore::SnapshotSummary& summary) -> base::Result<kvstore::SnapshotTail> {
         if (summary.sha256 != string_at(request, "/sha256"))
             return base::data_loss("it has received another snapshot");
-        // So that a restore undoes no rotation or revocation, and revives no join token.
+        // So that a restore undoes no rotation or revocation, and revives no token.
         TextByName keep;
         for (const auto& [key, value] : request.at("keep").as_object()) {
             TRY(keep[key], base::base64_decode(value.as_string()));
         }
-        return replacing_tail(options.snapshot, "/coxswain/", keep, summary.revision);
+        return replacing_tail(options.snapshot, {"/coxswain/", hosts::kWorkerTokenPrefix}, keep,
+                              summary.revision);
     };
     TRY_VOID(inspect_config(node.host.config_file(), kWithRunningKeys + options.snapshot));
     TRY_VOID(kvstore::restore_snapshot(options));

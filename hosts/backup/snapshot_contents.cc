@@ -1,5 +1,7 @@
 #include "hosts/backup/snapshot_contents.h"
 
+#include <algorithm>
+
 #include "hosts/keys/join.h"
 #include "kvstore/backup/restore.h"
 #include "kvstore/backup/snapshot_file.h"
@@ -33,7 +35,8 @@ base::Result<kvstore::SnapshotSummary> verify_snapshot(const std::string& path) 
     return file->summary();
 }
 
-base::Result<kvstore::SnapshotTail> replacing_tail(const std::string& path, std::string_view prefix,
+base::Result<kvstore::SnapshotTail> replacing_tail(const std::string& path,
+                                                   const std::vector<std::string_view>& prefixes,
                                                    const std::map<std::string, std::string>& values,
                                                    std::int64_t revision) {
     TRY(const auto file, kvstore::SnapshotFile::open(path));
@@ -41,7 +44,9 @@ base::Result<kvstore::SnapshotTail> replacing_tail(const std::string& path, std:
     std::map<std::string, bool> is_live;
     TRY_VOID(file->for_each_version([&](const auto& version) {
         const std::string key(version.record.key);
-        if (key.starts_with(prefix) || values.contains(key)) is_live[key] = !version.is_deletion;
+        const auto is_below = [&](std::string_view prefix) { return key.starts_with(prefix); };
+        if (std::ranges::any_of(prefixes, is_below) || values.contains(key))
+            is_live[key] = !version.is_deletion;
         return base::Status();
     }));
     TRY_VOID(file->for_each_lease([&](std::int64_t id, const auto& lease) {

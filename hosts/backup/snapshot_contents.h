@@ -4,6 +4,7 @@
 #include <cstdint>
 #include <map>
 #include <string>
+#include <vector>
 
 #include "base/result.h"
 
@@ -20,8 +21,9 @@ base::Result<std::string> value_in(const std::string& path, std::string_view key
 base::Result<std::string> keyring_in(const std::string& path);
 // Checks the snapshot's checksum, and reads all its records.
 base::Result<kvstore::SnapshotSummary> verify_snapshot(const std::string& path);
-// The changes after `revision` that delete the snapshot's keys below `prefix`, and put `values`.
-base::Result<kvstore::SnapshotTail> replacing_tail(const std::string& path, std::string_view prefix,
+// The changes after `revision` that delete the snapshot's keys below `prefixes`, and put `values`.
+base::Result<kvstore::SnapshotTail> replacing_tail(const std::string& path,
+                                                   const std::vector<std::string_view>& prefixes,
                                                    const std::map<std::string, std::string>& values,
                                                    std::int64_t revision);
 

@@ -46,9 +46,7 @@ base::Result<HaproxyOptions> current_backends(const std::string& config,
         else if (!out)
             out = *one;
         else if (out->cluster != one->cluster)
-            return base::unavailable(
-                "its servers belong to different clusters; run coxctl leave --force on the nodes "
-                "of the old one");
+            return base::unavailable("its servers belong to different clusters; see coxctl doctor");
     }
     if (out) return *out;
     if (errors.empty()) return base::invalid_argument("coxctl haproxy-config did not write it");

@@ -15,7 +15,7 @@
 #include "hosts/balancer/syntax_check.h"
 #include "hosts/keys/api_names.h"
 #include "hosts/node/config_check.h"
-#include "hosts/node/lineage.h"
+#include "hosts/node/rivals.h"
 #include "hosts/system/http_call.h"
 #include "hosts/system/network_probes.h"
 #include "hosts/system/own_address.h"
@@ -182,7 +182,9 @@ class VipService {
     base::Status update(const std::string& host_directory) {
         TRY(const MasterHost host, MasterHost::open(host_directory));
         TRY(const Config settings, host.config());
-        if (settings.store.vip.empty() || replaced_by(host.data_dir())) return stop();
+        if (settings.store.vip.empty() || replaced_by(host.data_dir()) ||
+            std::ranges::any_of(read_rivals(host.data_dir()), &Rival::keeps_vip))
+            return stop();
         TRY(const VipSetup setup, vip_setup(settings));
         auto config = vip_haproxy_config(host, settings);
         if (auto last = base::read_file(haproxy_.path("config")); last && !config)

@@ -290,7 +290,8 @@ struct MemberChecks : Checks {
         if (clusters.size() > 1)
             add(kError, Check::kCluster, "",
                 "The members belong to different clusters: " + groups_text(clusters),
-                "Run coxctl leave --force on each node of the old cluster.");
+                "The old cluster stops when the new one reaches it. If both keep serving, run "
+                "coxctl recover --keep-this-cluster on a node of the one that you want to keep.");
         else if (compactions.size() > 1)
             out.unfinished.emplace_back("the members' data, which is being compacted");
         else if (hashes.size() > 1)
@@ -315,9 +316,12 @@ bool MemberFacts::is_up() const {
 std::vector<MemberState> member_states(const Facts& facts) {
     std::vector<MemberState> out;
     for (const MemberFacts& m : facts.members) {
+        // After a recovery, it responds for another cluster.
+        const bool has_left =
+            m.status && !facts.cluster.empty() && m.status->cluster != facts.cluster;
         out.push_back({.name = m.name,
                        .votes = !m.node.is_learner,
-                       .is_up = m.is_up(),
+                       .is_up = m.is_up() && !has_left,
                        .is_leader = m.status && m.status->leader == m.node.id,
                        .is_ready = !m.ready.failed(),
                        .is_on_trial = m.report && m.report->trial.active,

@@ -165,6 +165,7 @@ struct Facts {
     std::string kubernetes;   // this host's setting
     std::string vip;          // HOST:PORT
     bool is_removed = false;  // a quorum says that this node is not a member
+    std::string cluster;      // the ID of this host's cluster, if its member responds
     std::string members_error;
     bool has_rejected_certificate = false;  // in a call to a member, by either side
     std::vector<MemberFacts> members;

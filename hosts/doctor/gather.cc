@@ -89,8 +89,10 @@ class Gatherer {
                                 [](auto& m) { return m.process.cause().rejected_certificate; }))
             look_at_clocks();
         std::set<std::string> silent;
-        for (const MemberFacts& m : members_)
+        for (const MemberFacts& m : members_) {
             if (m.process.failed()) silent.insert(m.node.client_url);
+            if (m.status && m.name == host_.name()) facts_.cluster = m.status->cluster;
+        }
         // Behind NAT, a host responds at an address that it does not have.
         if (silent.contains(host_.client_url()) && !may_be_own(host_.address()))
             facts_.lost_address = host_.address();

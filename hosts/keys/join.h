@@ -69,6 +69,8 @@ BOOST_DESCRIBE_STRUCT(JoinToken::Use, (), (name, key))
 BOOST_DESCRIBE_STRUCT(JoinToken, (), (id, digest, uses, used))
 
 inline constexpr std::string_view kTokenPrefix = "/coxswain/tokens/";
+// Those of workers are Kubernetes' bootstrap tokens.
+inline constexpr std::string_view kWorkerTokenPrefix = "/registry/secrets/kube-system/bootstrap-token-";
 inline constexpr std::string_view kKeyringKey = "/coxswain/keyring";
 
 // A new one, and what hosts say.

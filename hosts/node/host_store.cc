@@ -127,6 +127,14 @@ base::Result<hosts::Keyring> stored_keyring(const MasterHost& host, std::vector<
     return hosts::open_keyring(found->kvs(0).value(), key);
 }
 
+base::Result<StoredLineage> stored_lineage(const Target& store) {
+    TRY(const auto found, store.call(hosts::range_of(kLineageKey)));
+    const auto stored = found.kvs().empty() ? mvccpb::KeyValue() : found.kvs(0);
+    TRY(Lineage lineage, Lineage::decode(stored.value()));
+    return StoredLineage{std::move(lineage), cluster_text(found.header().cluster_id()),
+                         found.header().revision(), stored.mod_revision()};
+}
+
 base::Result<hosts::Keyring> change_keyring(
     const MasterHost& host, const std::function<base::Status(hosts::Keyring*)>& change,
     const std::string& new_cluster_key) {

@@ -6,6 +6,7 @@
 
 #include "hosts/coordination/requests.h"
 #include "hosts/keys/join.h"
+#include "hosts/node/lineage.h"
 #include "hosts/node/node_call.h"
 #include "hosts/system/retry.h"
 #include "kvstore/errors.h"
@@ -66,6 +67,14 @@ base::Result<std::string> join_arguments(const MasterHost& host, const std::stri
 base::Result<hosts::Keyring> stored_keyring(const MasterHost& host,
                                             std::vector<std::string> urls = {},
                                             base::Millis timeout = base::Millis(5000));
+
+struct StoredLineage : Lineage {
+    std::string cluster;            // as cluster_text()
+    std::int64_t revision = 0;      // the cluster's
+    std::int64_t mod_revision = 0;  // the key's; 0 if there is none
+};
+// The lineage in the datastore, which needs a quorum.
+base::Result<StoredLineage> stored_lineage(const Target& store);
 
 // Changes the keyring in the store, and on this host; the other masters follow. `change` may be
 // called again when another master changed it meanwhile. `new_cluster_key`, if set, seals it from

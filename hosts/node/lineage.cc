@@ -43,6 +43,10 @@ base::Result<Epoch> open_epoch(const Epoch& claimed, const std::string& cluster_
 
 }  // namespace
 
+std::string cluster_text(std::uint64_t cluster) {
+    return fmt::format("{:x}", cluster);
+}
+
 std::string Epoch::text() const {
     return fmt::format("{} on {} ({}) has replaced {} at {:%Y-%m-%dT%H:%M:%SZ}", command, node,
                        client_url,
@@ -52,27 +56,38 @@ std::string Epoch::text() const {
 }
 
 std::string Epoch::cure() const {
+    const char* way_back = "the new cluster";
+    if (revision > 0) way_back = "it again with coxctl token create --replace NAME";
+    if (!stops.empty())
+        way_back =
+            "that cluster. If it still lists this node, use coxctl token create --replace NAME";
     return fmt::format(
         "Run coxctl leave --force here, which first saves this node's data, and join {}.",
-        revision > 0 ? "it again with coxctl token create --replace NAME" : "the new cluster");
+        way_back);
 }
 
 base::Result<Lineage> Lineage::decode(std::string_view text) {
     return text.empty() ? Lineage() : decode_json_text<Lineage>(text, kLineageKey);
 }
 
+bool Lineage::is_sealed_with(const std::string& cluster_key) const {
+    return epochs.size() <= kMaxEpochs && std::ranges::any_of(epochs, [&](const Epoch& claimed) {
+               return open_epoch(claimed, cluster_key).has_value();
+           });
+}
+
 base::Status Lineage::extend(Epoch next, const std::string& cluster_key, bool is_drill) {
-    const Epoch last = epochs.empty() ? Epoch() : epochs.back();
+    const Epoch last = latest();
     next.number = std::max({next.number, next.time, last.number + 1});
     next.family = is_drill ? next.cluster : last.family;
     if (is_drill) {
         epochs.clear();
         next.former_members.clear();
     }
+    if (next.stops.empty()) restore = {};
     TRY(Epoch sealed, with_seal(std::move(next), cluster_key));
     epochs.push_back(std::move(sealed));
     if (epochs.size() > kMaxEpochs) epochs.erase(epochs.begin());
-    restore = {};
     return {};
 }
 
@@ -81,22 +96,21 @@ base::Status Lineage::note_restore(Epoch next, const std::string& cluster_key) {
     return {};
 }
 
-std::optional<Epoch> Lineage::successor_in(const Lineage& other, std::uint64_t cluster,
-                                           std::int64_t revision,
-                                           const std::string& cluster_key) const {
-    const Epoch own = epochs.empty() ? Epoch() : epochs.back();
-    for (auto claimed = other.epochs.rbegin(); claimed != other.epochs.rend(); ++claimed) {
-        const auto epoch = open_epoch(*claimed, cluster_key);
-        if (epoch && epoch->family == own.family &&
-            epoch->cluster != fmt::format("{:x}", cluster) &&
+std::vector<Epoch> Lineage::successors_in(const Lineage& other, std::uint64_t cluster,
+                                          std::int64_t revision,
+                                          const std::string& cluster_key) const {
+    const Epoch own = latest();
+    std::vector<Epoch> out;
+    for (const Epoch& claimed : other.epochs) {
+        const auto epoch = open_epoch(claimed, cluster_key);
+        if (epoch && epoch->family == own.family && epoch->cluster != cluster_text(cluster) &&
             std::tie(epoch->number, epoch->cluster) > std::tie(own.number, own.cluster))
-            return *epoch;
+            out.push_back(*epoch);
     }
     const auto restored = open_epoch(other.restore, cluster_key);
-    if (restored && restored->cluster == fmt::format("{:x}", cluster) &&
-        restored->revision > revision)
-        return *restored;
-    return std::nullopt;
+    if (restored && restored->cluster == cluster_text(cluster) && restored->revision > revision)
+        out.push_back(*restored);
+    return out;
 }
 
 base::Status mark_replaced(const std::string& data_dir, std::uint64_t cluster,

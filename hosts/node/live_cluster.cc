@@ -18,9 +18,8 @@ std::optional<std::string> first_success(std::map<std::string, std::future<bool>
 
 }  // namespace
 
-bool is_api_ready(const net::Endpoint& endpoint, base::Millis timeout) {
+bool is_api_ready(const net::Endpoint& endpoint, base::Millis timeout, const net::ClientTls& tls) {
     const std::string url = "https://" + endpoint.to_string() + "/readyz";
-    const net::ClientTls tls{.skip_verify = true};
     // A server that cannot decrypt some objects still serves the others.
     auto response = http_call(
         url + "?exclude=kms-providers&exclude=informer-sync&exclude=poststarthook/bootstrap", tls,
@@ -53,7 +52,7 @@ std::optional<std::string> find_quorum(const MasterHost& host,
 
 std::optional<std::string> find_live_cluster(const MasterHost& host,
                                              const std::set<std::string>& client_urls,
-                                             base::Millis timeout) {
+                                             base::Millis timeout, const net::ClientTls& api_tls) {
     std::map<std::string, std::future<bool>> probes;
     std::set<std::string> api_hosts{host.config().value_or(Config()).store.vip};
     for (const std::string& url : client_urls)
@@ -63,7 +62,7 @@ std::optional<std::string> find_live_cluster(const MasterHost& host,
         if (name.empty() || name == own.host) continue;
         const net::Endpoint api{name, own.port};
         probes["https://" + api.to_string()] =
-            std::async(std::launch::async, is_api_ready, api, timeout);
+            std::async(std::launch::async, is_api_ready, api, timeout, api_tls);
     }
     const auto member = find_quorum(host, client_urls, timeout);
     return member ? member : first_success(&probes);

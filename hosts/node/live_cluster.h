@@ -10,9 +10,10 @@
 
 namespace tools {
 
-// Whether the API server or load balancer at `endpoint` is ready. The request has no credentials,
-// and the response is not authenticated: use it only to prevent an action.
-bool is_api_ready(const net::Endpoint& endpoint, base::Millis timeout);
+// Whether the API server or load balancer at `endpoint` is ready. By default, the request has no
+// credentials, and the response is not authenticated: use it only to prevent an action.
+bool is_api_ready(const net::Endpoint& endpoint, base::Millis timeout,
+                  const net::ClientTls& tls = {.skip_verify = true});
 
 // The client URLs of the members that this host's directory names, including its own.
 std::set<std::string> remembered_members(const MasterHost& host);
@@ -24,9 +25,10 @@ std::optional<std::string> find_quorum(const MasterHost& host,
                                        base::Millis timeout, std::uint64_t cluster = 0);
 
 // Returns an address that serves with a quorum: a member at one of `client_urls`, its API server,
-// or the VIP. All are probed concurrently, for `timeout` at most.
+// or the VIP. All are probed concurrently, for `timeout` at most. `api_tls` is for is_api_ready().
 std::optional<std::string> find_live_cluster(const MasterHost& host,
                                              const std::set<std::string>& client_urls,
-                                             base::Millis timeout);
+                                             base::Millis timeout,
+                                             const net::ClientTls& api_tls = {.skip_verify = true});
 
 }  // namespace tools

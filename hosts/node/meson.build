@@ -13,6 +13,8 @@ sources += files(
   'master_service.cc',
   'member_warning.cc',
   'node_call.cc',
+  'outages.cc',
+  'rivals.cc',
   'self_restart.cc',
   'systemd_unit.cc',
 )

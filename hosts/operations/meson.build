@@ -2,6 +2,7 @@
 sources += files(
   'credentials.cc',
   'join_host.cc',
+  'keep_cluster.cc',
   'kubernetes_upgrade.cc',
   'leave_host.cc',
   'plan.cc',

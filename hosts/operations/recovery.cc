@@ -21,6 +21,7 @@
 #include "hosts/node/live_cluster.h"
 #include "hosts/system/progress.h"
 #include "hosts/system/remove_tree.h"
+#include "hosts/system/shell.h"
 #include "kvstore/admin/identity.h"
 #include "kvstore/admin/member_id.h"
 #include "kvstore/admin/snapshots.h"
@@ -53,19 +54,23 @@ base::Result<std::int64_t> revision_bump(const std::string& snapshot) {
     return now > summary.revision ? now - summary.revision : kLostRevisions;
 }
 
-// What a new cluster adds to the data of the old one.
+// What a new cluster changes in the data of the old one.
 struct Succession {
     std::uint64_t cluster = 0;
-    std::string lineage;  // as JSON
+    TextByName values;  // by key
 };
+
+base::Result<Lineage> lineage_in(const std::string& snapshot) {
+    TRY(const std::string text, value_in(snapshot, kLineageKey));
+    return Lineage::decode(text);
+}
 
 // `next` has the command, and the members of the cluster of which `snapshot` was taken.
 base::Result<Succession> seal_epoch(const MasterHost& host, const std::string& snapshot, Epoch next,
                                     bool is_drill = false) {
-    TRY(const std::string text, value_in(snapshot, kLineageKey));
-    TRY(Lineage lineage, Lineage::decode(text));
+    TRY(Lineage lineage, lineage_in(snapshot));
     const std::uint64_t cluster = stable_id(base::random_bytes(16));
-    next.cluster = fmt::format("{:x}", cluster);
+    next.cluster = cluster_text(cluster);
     next.node = host.name();
     next.client_url = host.client_url();
     next.time = std::time(nullptr);
@@ -75,7 +80,7 @@ base::Result<Succession> seal_epoch(const MasterHost& host, const std::string& s
     }
     TRY(const std::string key, host.files().cluster_key());
     TRY_VOID(lineage.extend(std::move(next), key, is_drill));
-    return Succession{cluster, json_of(lineage)};
+    return Succession{cluster, {{kLineageKey, json_of(lineage)}}};
 }
 
 // This host's data from a snapshot, as those of a cluster of its own: members of the one that was
@@ -84,10 +89,11 @@ base::Status make_data(const MasterHost& host, const std::string& file, const st
                        const Succession& succession) {
     RestoreRequest request;
     request.cluster_id = succession.cluster;
-    if (!succession.lineage.empty())
+    // The old cluster may have deleted any of the tokens since.
+    if (!succession.values.empty())
         request.tail = [&](const kvstore::SnapshotSummary& summary) {
-            return replacing_tail(file, kLineageKey, {{kLineageKey, succession.lineage}},
-                                  summary.revision);
+            return replacing_tail(file, {hosts::kTokenPrefix, hosts::kWorkerTokenPrefix},
+                                  succession.values, summary.revision);
         };
     request.file = file;
     request.name = host.name();
@@ -113,17 +119,13 @@ base::Status start_successor(const MasterHost& host, bool /*resumes*/) {
     return {};
 }
 
-base::Status run_recovery(HostChange change, const RecoveryOptions& flags) {
-    change.finish = start_successor;
-    TRY(const auto host, run_host_change(flags.host, change, flags.dry_run));
-    if (!host) return {};
-    say("ready: {}", host->api_url());
-    if (host->config().value_or(Config()).store.vip.empty())
+base::Status print_next_steps(const MasterHost& host, const RecoveryOptions& flags) {
+    if (host.config().value_or(Config()).store.vip.empty())
         say("if the cluster has load balancers, update them with coxctl haproxy-config --from "
             "haproxy.cfg: now, so that they use no member of the old cluster, and again after the "
             "other nodes have joined");
     if (flags.masters < 2) return {};
-    TRY(const std::string line, make_join_line(*host, flags.masters - 1, kTokenLife));
+    TRY(const std::string line, make_join_line(host, flags.masters - 1, kTokenLife));
     say("within one hour, run this command on {} (on a node of the old cluster, run coxctl leave "
         "--force first):",
         flags.masters == 2
@@ -133,10 +135,29 @@ base::Status run_recovery(HostChange change, const RecoveryOptions& flags) {
     return {};
 }
 
+base::Status run_recovery(HostChange change, const RecoveryOptions& flags) {
+    change.finish = start_successor;
+    TRY(const auto host, run_host_change(flags.host, change, flags.dry_run));
+    if (!host) return {};
+    say("ready: {}", host->api_url());
+    // An interrupted run may have decided on a drill.
+    TRY(const Target store, host_target(*host));
+    TRY(const StoredLineage lineage, stored_lineage(store));
+    if (lineage.latest().family == lineage.cluster) {
+        say("inspect this copy with kubectl --kubeconfig {}, and then delete it with coxctl leave "
+            "--delete-cluster on this host",
+            shell_word(host->files().kubeconfig()));
+        return {};
+    }
+    TRY_VOID(print_next_steps(*host, flags));
+    print_checkup(flags.host.directory, "now");
+    return {};
+}
+
 void name_old_members(const std::set<std::string>& urls) {
     for (const std::string& url : urls)
-        say("the member at {} belongs to the old cluster. It stops as soon as this cluster reaches "
-            "it, unless it runs an earlier release; run coxctl leave --force there",
+        say("the member at {} belongs to the old cluster. It stops when this cluster reaches it, "
+            "unless that cluster has kept its quorum",
             url);
 }
 
@@ -185,7 +206,7 @@ base::Status plan_recovery(const MasterHost& host, const RecoveryOptions& flags)
         if (const auto successor = replaced_by(host.data_dir()))
             return failed_precondition(successor->text() +
                                        ". Recover from a node of that cluster, or add "
-                                       "--force to replace it with this node's data");
+                                       "--force to create another from this node's data");
         TRY_VOID(check_quorum_is_lost(host, remembered_members(host)));
         const Facts facts = gather_facts(host, {kQuorumTimeout, true});
         if (const std::string hazard = recovery_hazard(facts, host.name()); !hazard.empty())
@@ -240,7 +261,6 @@ base::Status prepare_recovery(MasterHost& host, const RecoveryOptions& flags) {
 
 // --- restore
 
-// A restore drill must not take the VIP from the running cluster.
 base::Status check_vip_is_unused(const hosts::Keyring& keyring, std::uint16_t port) {
     TRY(const Config config, config_of_lines(keyring.settings));
     const net::Endpoint vip{config.store.vip, port};
@@ -250,28 +270,47 @@ base::Status check_vip_is_unused(const hosts::Keyring& keyring, std::uint16_t po
         return is_on_link(vip.host) ? check_vip_is_free(vip.host) : base::Status();
     }
     return failed_precondition("a running cluster serves the VIP " + vip.host +
-                               "; stop its nodes first, or run coxctl restore --in-place on one");
+                               ", so it is not lost. To test the snapshot, add --drill");
 }
 
-// The host has its certificates. A copy of a cluster that still serves must not replace it.
-base::Status restore_successor(const MasterHost& host, const RecoveryOptions& flags) {
+// Without all that leads clients or backups to the snapshot's cluster.
+base::Result<hosts::Keyring> keyring_of_drill(hosts::Keyring keyring) {
+    TRY(StoredSpec stored, StoredSpec::from(keyring));
+    for (const char* key :
+         {"vip", "proxy-protocol-port", "proxy-protocol-sources", "snapshot-s3-url"})
+        stored.spec.erase(key);
+    stored.rollout = {};
+    stored.write_to(&keyring);
+    keyring.names.clear();
+    return keyring;
+}
+
+base::Status restore_drill(const MasterHost& host, const RecoveryOptions& flags,
+                           const hosts::Keyring& original, const std::string& key) {
+    TRY(const hosts::Keyring keyring, keyring_of_drill(original));
+    TRY_VOID(host.write(keyring, key, ""));
+    TRY(Succession succession, seal_epoch(host, flags.file, {.command = "coxctl restore"}, true));
+    TRY(succession.values[std::string(hosts::kKeyringKey)], host.files().keyring());
+    return make_data(host, flags.file, host.data_dir(), succession);
+}
+
+base::Status restore_successor(const MasterHost& host, const RecoveryOptions& flags,
+                               const hosts::Keyring& keyring, const std::string& key) {
     TRY(const auto origin, kvstore::SnapshotOrigin::read(flags.file));
     std::set<std::string> old_members(origin.client_urls.begin(), origin.client_urls.end());
     old_members.erase(host.client_url());
-    const auto live =
-        flags.is_drill ? std::nullopt : find_quorum(host, old_members, kQuorumTimeout);
-    const bool is_drill = flags.is_drill || live;
+    TRY_VOID(host.write(keyring, key, ""));
+    // Another cluster may have taken over the addresses, so only this one's CA counts.
+    if (const auto live = find_live_cluster(host, old_members, kQuorumTimeout, host.api_tls())) {
+        say("the snapshot's cluster still serves at {}, so this is a drill", *live);
+        return restore_drill(host, flags, keyring, key);
+    }
     TRY(const Succession succession,
         seal_epoch(host, flags.file,
                    {.command = "coxctl restore",
-                    .former_members = {old_members.begin(), old_members.end()}},
-                   is_drill));
+                    .former_members = {old_members.begin(), old_members.end()}}));
     TRY_VOID(make_data(host, flags.file, host.data_dir(), succession));
-    if (live)
-        say("warning: the snapshot's cluster still serves at {}, so this is a drill: both clusters "
-            "accept writes",
-            *live);
-    if (!is_drill) name_old_members(old_members);
+    name_old_members(old_members);
     return {};
 }
 
@@ -327,27 +366,39 @@ base::Status promote(const RecoveryOptions& flags) {
     return recover(flags);
 }
 
+base::Status check_not_of_drill(const RecoveryOptions& flags, const std::string& family) {
+    TRY(const Lineage lineage, lineage_in(flags.file));
+    const Epoch last = lineage.latest();
+    if (flags.force || last.family.empty() || last.family == family) return {};
+    return failed_precondition(fmt::format(
+        "{} was taken of a drill on {}, and lacks what the real cluster has written since that "
+        "began. Choose another snapshot, or add --force",
+        flags.file, last.node));
+}
+
 base::Status restore(const RecoveryOptions& flags) {
     TRY(const std::string key, given_key(flags.cluster_key));
     TRY(const std::string sealed, keyring_in(flags.file));
     TRY(auto keyring, in_context(hosts::open_keyring(sealed, key), "--cluster-key"));
     TRY(const kvstore::SnapshotSummary summary, verify_snapshot(flags.file));
+    if (!flags.is_drill) TRY_VOID(check_not_of_drill(flags, ""));
     HostChange change{"coxctl restore", fmt::format("{} {}", summary.sha256, flags.is_drill)};
     change.plan = [&]() -> base::Result<MasterHost> {
         TRY(const MasterHost host, MasterHost::plan(flags.host, keyring.settings, ""));
-        TRY_VOID(check_vip_is_unused(keyring, flags.host.api_port));
+        if (!flags.is_drill) TRY_VOID(check_vip_is_unused(keyring, flags.host.api_port));
         if (!flags.dry_run) return host;
         fmt::print("write {}\nrestore the data into {}\n{}\n", host.config_file(), host.data_dir(),
                    host.describe_start());
         TRY(const auto origin, kvstore::SnapshotOrigin::read(flags.file));
         if (!flags.is_drill && !origin.client_urls.empty())
-            fmt::print("stop the old members at {} when they are reached, unless they serve now\n",
-                       fmt::join(origin.client_urls, ", "));
+            fmt::print(
+                "stop the old members at {} when they are reached, unless they have a "
+                "quorum\n",
+                fmt::join(origin.client_urls, ", "));
         return host;
     };
-    change.prepare = [&](const MasterHost& host) -> base::Status {
-        TRY_VOID(host.write(keyring, key, ""));
-        return restore_successor(host, flags);
+    change.prepare = [&](const MasterHost& host) {
+        return (flags.is_drill ? restore_drill : restore_successor)(host, flags, keyring, key);
     };
     return run_recovery(change, flags);
 }

@@ -13,10 +13,10 @@ namespace tools {
 
 struct RecoveryOptions {
     HostOptions host;
-    bool force = false;       // proceed even if the old cluster has quorum
+    bool force = false;       // although the old cluster has quorum, or the snapshot is of a drill
     std::string file;         // restore: the snapshot
     std::string cluster_key;  // restore: the path of cluster.key, or its contents
-    bool is_drill = false;    // restore: the new cluster replaces none
+    bool is_drill = false;    // restore: the new cluster is an inert copy
     int masters = 3;          // planned number of control-plane nodes
     bool dry_run = false;     // only check, and print the steps
 };
@@ -25,8 +25,10 @@ struct RecoveryOptions {
 base::Status recover(const RecoveryOptions& flags);
 // The same for a standby. FailedPrecondition if this host is not one, or has never been in sync.
 base::Status promote(const RecoveryOptions& flags);
-// From a snapshot, on a host that has no node.
+// From a snapshot, on a host that has no node. Beside a cluster that still serves, it is a drill.
 base::Status restore(const RecoveryOptions& flags);
+// FailedPrecondition if the snapshot was taken of a drill, and `family` is not that drill's.
+base::Status check_not_of_drill(const RecoveryOptions& flags, const std::string& family);
 
 // Only creates the data directory, for a cluster of this host alone.
 base::Status restore_data(const MasterHost& host, const std::string& snapshot);

@@ -8,6 +8,7 @@
 #include "base/file.h"
 #include "base/random.h"
 #include "hosts/backup/snapshot_contents.h"
+#include "hosts/doctor/doctor.h"
 #include "hosts/engine/joint_change.h"
 #include "hosts/node/config_check.h"
 #include "hosts/node/host_store.h"
@@ -29,17 +30,16 @@ constexpr std::int64_t kMargin = 100'000'000;
 // From now on, a member whose disk returns to the time before the restore stops.
 base::Status seal_restore(const MasterHost& host) {
     TRY(const Target store, host_target(host));
-    TRY(const auto found, store.call(hosts::range_of(kLineageKey)));
-    TRY(Lineage lineage, Lineage::decode(found.kvs().empty() ? "" : found.kvs(0).value()));
+    TRY(StoredLineage lineage, stored_lineage(store));
     TRY(const std::string key, host.files().cluster_key());
-    TRY_VOID(lineage.note_restore({.cluster = fmt::format("{:x}", found.header().cluster_id()),
+    TRY_VOID(lineage.note_restore({.cluster = lineage.cluster,
                                    .command = kRestoreCommand,
                                    .node = host.name(),
                                    .client_url = host.client_url(),
                                    .time = std::time(nullptr),
-                                   .revision = found.header().revision() - kMargin / 2},
+                                   .revision = lineage.revision - kMargin / 2},
                                   key));
-    TRY_VOID(store.call(hosts::put_of(kLineageKey, json_of(lineage))));
+    TRY_VOID(store.call(hosts::put_of(kLineageKey, json_of<Lineage>(lineage))));
     return {};
 }
 
@@ -229,6 +229,12 @@ class InPlaceRestore {
                 " is of another cluster, or older than the last coxctl revoke keys or revoke node. "
                 "In the second case, pass its cluster.key.before-N as --cluster-key");
         TRY_VOID(check_release(*keyring));
+        TRY(const Target store, host_target(host_));
+        TRY(const StoredLineage own, stored_lineage(store));
+        TRY_VOID(check_not_of_drill(options_, own.latest().family));
+        // Each member derives the restored data by itself, and all must arrive at the same.
+        for (const Finding& f : diagnose(gather_facts(host_, {.is_quick = true})).findings)
+            if (f.check == Check::kVersion) return failed_precondition(f.problem + " " + f.cure);
         TRY_VOID(
             inspect_config(host_.config_file(),
                            kWithRunningKeys + std::filesystem::absolute(options_.file).string()));
@@ -249,6 +255,9 @@ class InPlaceRestore {
         json::object keep;
         for (const auto& [name, kv] : own)
             if (kv.lease() == 0) keep[kv.key()] = base::base64_encode(kv.value());
+        TRY(const KeyValues tokens, read_prefix(session, std::string(hosts::kWorkerTokenPrefix)));
+        for (const auto& [id, kv] : tokens)
+            keep[kv.key()] = base::base64_encode(kv.value());
         // Aggregated API servers trust the CAs in it, and the snapshot's may be revoked.
         TRY(const KeyValues published,
             read_prefix(session,

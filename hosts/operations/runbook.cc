@@ -143,8 +143,8 @@ void finish_recovery(const RunbookFacts& facts, const std::string& on, const cha
          "is no longer a control-plane node",
          "Do this on standbys too, and on each host that returns later. An old member that "
          "reaches the new cluster stops by itself, gives up any VIP and keeps its data, and "
-         "`coxctl start` there names the new cluster. Old members that cannot reach it may regain "
-         "a quorum, and accept writes that the new cluster never sees."});
+         "`coxctl start` there names the new cluster. If the command reports that the old cluster "
+         "has a quorum, follow `coxctl doctor` to choose between the two."});
     const std::ptrdiff_t arbiters = count_arbiters(facts);
     const std::ptrdiff_t others = std::ssize(facts.voters) - arbiters - 1;
     if (others > 0) {
@@ -172,7 +172,8 @@ void add_recover_steps(const RunbookFacts& facts, RunbookStep recover, bool may_
     recover.prints = "ready: ";
     if (may_be_arbiter)
         recover.text +=
-            fmt::format(" On an arbiter, the command turns it into a full control-plane node{}.",
+            fmt::format("{}On an arbiter, the command turns it into a full control-plane node{}.",
+                        recover.text.empty() ? "" : " ",
                         facts.vip.empty() ? "" : ", so install haproxy and keepalived there first");
     page->steps.push_back(std::move(recover));
     if (may_be_arbiter) add_vip_step(facts, on, page);
@@ -195,11 +196,10 @@ RunbookPage lost_majority(const RunbookFacts& facts) {
         "voters {}. If enough of them may return, wait: the cluster then recovers by itself "
         "without data loss.",
         names.size() / 2 + 1, fmt::join(names, ", "));
-    std::string text = "Make sure that the lost nodes are off.";
-    if (names.size() > 3)
-        text +=
-            " If several nodes survive, choose one. The command fails if another has more recent "
-            "data, and names it.";
+    const std::string text = names.size() > 3
+                                 ? "If several nodes survive, choose one. The command fails if "
+                                   "another has more recent data, and names it."
+                                 : "";
     add_recover_steps(facts, {kSurvivor, "coxctl recover", "", text}, count_arbiters(facts) > 0,
                       &page);
     return page;
@@ -246,7 +246,7 @@ RunbookStep find_snapshot(const RunbookFacts& facts) {
     std::string text = "CREDENTIALS is your copy of the bucket's AWS credentials file.";
     if (!s3.ca_file.empty()) text += " CA_FILE has the CA of the S3 server.";
     if (!s3.proxy.url.empty()) text += " Export HTTPS_PROXY, because this cluster uses a proxy.";
-    text += " SNAPSHOT is the URL with the highest revision, unless it comes from a restore drill.";
+    text += " SNAPSHOT is the URL with the highest revision.";
     if (!facts.cluster_id.empty())
         text += fmt::format(
             " The names of scheduled snapshots begin with the cluster's ID, which is {} until a "
@@ -278,7 +278,7 @@ RunbookPage lost_all(const RunbookFacts& facts) {
                        port_flag(facts) + (facts.s3.url.empty() ? "" : s3_flags(facts.s3)),
                    "ready: ",
                    "Check the host's clock first. To rehearse, add `--drill` and stop after this "
-                   "step: that copy replaces no cluster."}};
+                   "step: that copy does not affect the cluster or its backups."}};
     add_vip_step(facts, kRestored, &page);
     page.after = "Writes made after the snapshot are lost.";
     finish_recovery(facts, kRestored, "restore", &page);
@@ -297,8 +297,7 @@ void recover_without(const RunbookFacts& facts, const Voter& lost, RunbookPage* 
         has_quorum ? "only arbiters remain" : "a quorum needs both voters", lost.name);
     add_recover_steps(facts,
                       {other.name.empty() ? kSurvivor : other.name,
-                       has_quorum ? "coxctl recover --force" : "coxctl recover", "",
-                       "Make sure that " + lost.name + " is off."},
+                       has_quorum ? "coxctl recover --force" : "coxctl recover"},
                       other.is_arbiter, page);
 }
 

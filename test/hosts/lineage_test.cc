@@ -15,7 +15,8 @@ Lineage extended(Lineage lineage, const char* cluster, std::int64_t time, bool i
 }
 
 std::string successor_of(const Lineage& own, std::uint64_t cluster, const Lineage& other) {
-    return own.successor_in(other, cluster, 1, kLineageTestKey).value_or(Epoch()).cluster;
+    const auto successors = own.successors_in(other, cluster, 1, kLineageTestKey);
+    return successors.empty() ? "" : successors.back().cluster;
 }
 
 TEST(Lineage, ADescendantWinsWhateverItsClockSays) {
@@ -62,11 +63,29 @@ TEST(Lineage, OnlyWhatIsSealedWithTheOwnKeyCounts) {
 TEST(Lineage, ARestoreInPlaceReplacesOnlyEarlierDataOfItsOwnCluster) {
     Lineage restored;
     ASSERT_TRUE(restored.note_restore({.cluster = "1", .revision = 100}, kLineageTestKey));
-    EXPECT_TRUE(Lineage().successor_in(restored, 1, 99, kLineageTestKey));
-    EXPECT_FALSE(Lineage().successor_in(restored, 1, 100, kLineageTestKey));
-    EXPECT_FALSE(Lineage().successor_in(restored, 2, 99, kLineageTestKey));
-    EXPECT_FALSE(Lineage().successor_in(restored, 1, 99, std::string(32, 'x')));
+    EXPECT_TRUE(Lineage().successors_in(restored, 1, 99, kLineageTestKey).at(0).is_binding_on(1));
+    EXPECT_TRUE(Lineage().successors_in(restored, 1, 100, kLineageTestKey).empty());
+    EXPECT_TRUE(Lineage().successors_in(restored, 2, 99, kLineageTestKey).empty());
+    EXPECT_TRUE(Lineage().successors_in(restored, 1, 99, std::string(32, 'x')).empty());
     EXPECT_EQ(successor_of(restored, 1, extended({}, "2", 100)), "2");
+}
+
+TEST(Lineage, OnlyAChoiceThatNamesAClusterBindsIt) {
+    const Lineage recovered = extended({}, "2", 100);
+    EXPECT_FALSE(recovered.latest().is_binding_on(1));
+    Lineage kept;
+    ASSERT_TRUE(kept.note_restore({.cluster = "1", .revision = 100}, kLineageTestKey));
+    ASSERT_TRUE(kept.extend({.number = 101, .cluster = "1", .stops = "2"}, kLineageTestKey));
+    EXPECT_TRUE(recovered.successors_in(kept, 2, 1, kLineageTestKey).at(0).is_binding_on(2));
+    EXPECT_FALSE(kept.latest().is_binding_on(3));
+    EXPECT_EQ(successor_of(kept, 1, recovered), "");
+    EXPECT_EQ(kept.restore.revision, 100);
+}
+
+TEST(Lineage, OnlyASealedEpochShowsTheKey) {
+    EXPECT_TRUE(extended({}, "2", 100).is_sealed_with(kLineageTestKey));
+    EXPECT_FALSE(extended({}, "2", 100).is_sealed_with(std::string(32, 'x')));
+    EXPECT_FALSE(Lineage().is_sealed_with(kLineageTestKey));
 }
 
 }  // namespace

@@ -76,15 +76,28 @@ def a_replaced_node_saves_its_data_and_joins_the_successor():
     m3.join(m1)
 
 
-def a_quorum_behind_a_partition_yields_although_the_keys_were_replaced():
+def report_each_other(*hosts):
+    for host in hosts:
+        host.names(condition="serves beside a second cluster")
+        equal("leave --force" in str(host.findings()), False, host.findings())
+
+
+def a_quorum_behind_a_partition_keeps_serving_until_the_other_cluster_is_chosen():
     m2.isolate()
-    m2.coxctl("recover", "--force")
-    m2.coxctl("revoke", "keys")
+    m2.coxctl("recover")
     write(m1, "split")
     namespaces.mend()
+    report_each_other(m1, m2, m3)
+    eventually("the VIP stays with the quorum", lambda: not m2.pkill(0, "keepalived"))
+    contains(config_maps(m2), "split")
+    m1.fails("leave", "--force", reason="would lose it without this node")
+    m2.coxctl("revoke", "keys")
+    m1.fails("recover", "--keep-this-cluster", reason="its keys were replaced")
+    eventually("m2 is kept", lambda: m2.coxctl("recover", "--keep-this-cluster") == "")
     for host in m1, m3:
-        has_stepped_down(host, "coxctl recover on m2")
+        has_stepped_down(host, "coxctl recover --keep-this-cluster on m2")
     equal("split" in config_maps(m2), False)
+    m2.fails("recover", "--keep-this-cluster", reason="knows of no second cluster")
 
 
 def a_forced_recovery_takes_the_cluster_back():
@@ -96,34 +109,68 @@ def a_forced_recovery_takes_the_cluster_back():
         host.join(m1)
 
 
-def drill(*flags):
-    """Returns the output of the restore. Both clusters then run side by side, and the spare host is wiped again."""
-    output = spare.create("restore", SNAPSHOT, "--cluster-key", KEY, *flags, errors=True)
-    namespaces.mend()
-    spare.coxctl("restart")  # a start contacts every member that it would replace
-    for host in [*nodes, spare]:
-        write(host, "beside-the-drill")
-    wipe(spare)
-    return output
+def restore(*flags):
+    return spare.create("restore", SNAPSHOT, "--cluster-key", KEY, *flags, errors=True)
 
 
-def a_drill_replaces_no_cluster():
-    (SHARED / "spec.yaml").write_text(re.sub(r"(?m)^(vip|proxy-protocol-port):.*\n", "", m1.coxctl("config", "get")))
-    m1.coxctl("config", "apply", "--force", SHARED / "spec.yaml")
+def is_inert(output):
+    """Both clusters run side by side, and the spare host is wiped again."""
+    equal(re.findall(r"coxctl join|--force|haproxy", output), [], output)
+    contains(spare.read("admin.kubeconfig"), f"server: https://{spare.address}:6443")
+    equal(re.findall(r"(?m)^vip:", spare.coxctl("config", "get")), [])
+    write(spare, "only-in-the-drill")
+    equal("only-in-the-drill" in config_maps(m1), False)
+    spare.coxctl("snapshot", "save", SHARED / "drill.db")
+    spare.coxctl("leave", "--delete-cluster")
+
+
+def save_snapshot():
+    m1.coxctl("token", "create")
     m1.coxctl("snapshot", "save", SNAPSHOT)
     shutil.copy(m1.dir / "cluster.key", KEY)
-    contains(drill(), "so this is a drill")
+
+
+def a_drill_is_inert():
+    save_snapshot()
+    spare.fails("restore", SNAPSHOT, "--cluster-key", KEY, reason="To test the snapshot, add --drill")
+    is_inert(restore("--drill"))
+    spare.fails("restore", SHARED / "drill.db", "--cluster-key", KEY, reason="was taken of a drill on m4")
+    m1.fails("restore", "--in-place", SHARED / "drill.db", reason="was taken of a drill on m4")
+
+
+def a_restore_beside_a_cluster_behind_its_firewall_is_a_drill():
+    (SHARED / "spec.yaml").write_text(re.sub(r"(?m)^(vip|proxy-protocol-port):.*\n", "", m1.coxctl("config", "get")))
+    m1.coxctl("config", "apply", "--force", SHARED / "spec.yaml")
+    save_snapshot()
+    for host in nodes:
+        host.block(2379, source=spare.address)
+    output = restore()
+    contains(output, "so this is a drill")
+    is_inert(output)
+
+
+def a_cluster_that_a_restore_has_missed_can_be_kept():
+    """With a member that was down at the time."""
     spare.isolate()
-    drill("--drill")
+    m3.coxctl("stop")
+    restore()
+    namespaces.mend()
+    m3.coxctl("start")
+    report_each_other(*nodes, spare)
+    m3.coxctl("recover", "--keep-this-cluster")
+    has_stepped_down(spare, "coxctl recover --keep-this-cluster on m3")
+    m1.is_healthy()
+    wipe(spare)
 
 
-def a_restore_on_a_new_host_reaches_the_old_ones():
+def a_restore_on_a_new_host_reaches_the_old_ones_behind_their_firewall():
     m2.power_off(), m3.power_off()  # m1 keeps running without a quorum
-    restore = "restore", SNAPSHOT, "--cluster-key", KEY
-    contains(spare.create(*restore, "--dry-run"), "stop the old members at https://")
-    contains(spare.create(*restore, errors=True), "belongs to the old cluster")
+    contains(restore("--dry-run"), "stop the old members at https://")
+    contains(restore("--control-plane-nodes=1"), "belongs to the old cluster")
+    equal(spare.coxctl("token", "list", "-o", "json"), '{"tokens":[]}\n', "the old cluster may have deleted them")
     for host in nodes:
         host.boot()
+        host.block(2379, source=spare.address)
     together(nodes, "coxctl start")
     for host in nodes:
         has_stepped_down(host, "coxctl restore on m4")
@@ -132,6 +179,7 @@ def a_restore_on_a_new_host_reaches_the_old_ones():
 
 def what_leave_has_saved_can_be_restored():
     for host in nodes:
+        host.drop(f"TCP to {host.address}:2379", None)
         wipe(host)
     m1.create("restore", SHARED / "left.db", "--cluster-key", SHARED / "left.key")
     contains(config_maps(m1), "before")
@@ -183,10 +231,12 @@ main(
     [
         lost_hosts_that_return_after_a_recovery_stop,
         a_replaced_node_saves_its_data_and_joins_the_successor,
-        a_quorum_behind_a_partition_yields_although_the_keys_were_replaced,
+        a_quorum_behind_a_partition_keeps_serving_until_the_other_cluster_is_chosen,
         a_forced_recovery_takes_the_cluster_back,
-        a_drill_replaces_no_cluster,
-        a_restore_on_a_new_host_reaches_the_old_ones,
+        a_drill_is_inert,
+        a_restore_beside_a_cluster_behind_its_firewall_is_a_drill,
+        a_cluster_that_a_restore_has_missed_can_be_kept,
+        a_restore_on_a_new_host_reaches_the_old_ones_behind_their_firewall,
         what_leave_has_saved_can_be_restored,
         a_promoted_standby_stops_members_whose_disks_were_rolled_back,
         nodes_that_leave_together_keep_a_copy,

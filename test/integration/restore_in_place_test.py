@@ -15,12 +15,14 @@ from harness.loopback import ROOT, LoopbackHost, start
 a, b, c = nodes = [LoopbackHost(name, 11 + i) for i, name in enumerate("abc")]
 standby = LoopbackHost("spare", 14)
 BACKUP = ROOT / "backup.db"
+SYSTEM = "--namespace", "kube-system"
 RESTORE = ("restore", "--in-place")
 
 
 def secrets_are(name: str) -> None:
     for node in nodes:
         equal(node.kubectl("get", "secrets", "-o=name"), f"secret/{name}\n", node.name)
+    equal(a.kubectl(*SYSTEM, "get", "secrets", "-o=name"), "secret/bootstrap-token-after\n", "tokens stay as they are")
 
 
 def status() -> dict[str, int]:
@@ -31,7 +33,10 @@ def bad_snapshots_change_nothing() -> None:
     start(nodes)
     standby.join(a, "--standby")
     a.kubectl("create", "secret", "generic", "before")
+    a.kubectl(*SYSTEM, "create", "secret", "generic", "bootstrap-token-before")
     a.coxctl("snapshot", "save", BACKUP)
+    a.kubectl(*SYSTEM, "delete", "secret", "bootstrap-token-before")
+    a.kubectl(*SYSTEM, "create", "secret", "generic", "bootstrap-token-after")
     a.kubectl("delete", "secret", "before")
     a.kubectl("create", "secret", "generic", "after")
     (ROOT / "short.db").write_bytes(BACKUP.read_bytes()[:-32])

@@ -129,9 +129,7 @@ base::Status print_status() {
     };
     TRY_VOID(each_member(ask, print_status_table));
     if (clusters.size() <= 1) return has_leader || clusters.empty() ? base::Status() : wait_for_leader();
-    return failed_precondition(
-        "these members belong to different clusters. After coxctl recover or "
-        "restore, run coxctl leave --force on each node of the old cluster");
+    return failed_precondition("these members belong to different clusters; see coxctl doctor");
 }
 
 // Without a revision: at the newest of one member, for what they have each written last may differ

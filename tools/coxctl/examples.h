@@ -53,6 +53,8 @@ coxctl standby promote
 # Check whether this node can recover the cluster.
 coxctl recover --dry-run
 coxctl recover
+# If coxctl doctor reports a second cluster, on a node of the one to keep.
+coxctl recover --keep-this-cluster
 # Restore a lost cluster on an empty host.
 coxctl restore backup.db --cluster-key cluster.key
 # Take the running cluster back to a snapshot.

@@ -8,7 +8,7 @@
 #include "hosts/operations/remote_snapshots.h"
 #include "hosts/operations/restore_in_place.h"
 #include "hosts/backup/snapshot_objects.h"
-#include "hosts/doctor/doctor.h"
+#include "hosts/operations/keep_cluster.h"
 #include "hosts/operations/recovery.h"
 #include "hosts/system/table.h"
 #include "tools/coxctl/host_commands.h"
@@ -20,6 +20,13 @@ namespace {
 RecoveryOptions flags;
 S3Options s3_flags;
 bool is_in_place = false;
+bool keeps_this_cluster = false;
+
+base::Status recover_command(const RecoveryOptions& options) {
+    if (!keeps_this_cluster) return recover(options);
+    TRY(const MasterHost host, MasterHost::open(options.host.directory));
+    return keep_this_cluster(host, options.dry_run);
+}
 
 base::Status restore_command(const RecoveryOptions& options) {
     if (!is_in_place && options.cluster_key.empty())
@@ -67,7 +74,7 @@ base::Status print_snapshots() {
     clusters.erase("");
     if (clusters.size() > 1)
         fmt::print(stderr,
-                   "warning: these are from {} clusters, as after a restore or a drill. Each name "
+                   "warning: these are from {} clusters, as after a recovery. Each name "
                    "begins with its cluster's ID; choose the right one\n",
                    clusters.size());
     if (as_json()) print_json(boost::json::object{{"snapshots", std::move(list)}});
@@ -76,20 +83,15 @@ base::Status print_snapshots() {
 
 CLI::App* command(CLI::App& app, const char* name, const char* help,
                   base::Status (*run)(const RecoveryOptions&)) {
-    const auto run_and_check = [run] {
-        auto done = run(flags);
-        if (done && !flags.dry_run) print_checkup(flags.host.directory, "now");
-        return done;
-    };
-    auto* sub = host_command(app, name, help, run_and_check, &flags.host.directory);
+    auto* sub = host_command(app, name, help, [run] { return run(flags); }, &flags.host.directory);
     add_masters_option(sub, &flags.masters);
     return sub;
 }
 
 void add_force(CLI::App* sub) {
-    sub->add_flag("--force", flags.force, 
+    sub->add_flag("--force", flags.force,
                   "Proceed even if this node lacks writes, or the cluster appears to have quorum. "
-                  "Its other members then stop.");
+                  "A cluster that has one keeps serving beside the new one.");
     add_dry_run_flag(sub, &flags.dry_run);
 }
 
@@ -103,9 +105,16 @@ void add_promote_command(CLI::App& standby) {
 }
 
 void add_recovery_commands(CLI::App& app) {
-    add_force(command(app, "recover",
-                      "Rebuild the cluster from this node's data after quorum is permanently lost.",
-                      recover));
+    auto* rebuild = command(
+        app, "recover",
+        "Rebuild the cluster from this node's data after quorum is permanently lost.",
+        recover_command);
+    add_force(rebuild);
+    rebuild
+        ->add_flag("--keep-this-cluster", keeps_this_cluster,
+                   "If a recovery or a restore has left two clusters running, keep this node's, "
+                   "and stop the other one. Nothing is rebuilt.")
+        ->excludes("--force", "--control-plane-nodes");
     auto* again = command(
         app, "restore",
         "Restore a snapshot: of a lost cluster, with this host as its first control-plane node, or "
@@ -118,8 +127,9 @@ void add_recovery_commands(CLI::App& app) {
     again->add_flag("--dry-run", flags.dry_run,
                     "Check the snapshot and print the planned steps without changing anything.");
     again->add_flag("--drill", flags.is_drill,
-                    "Create a copy that replaces no cluster. Otherwise, the members of the "
-                    "snapshot's cluster stop as soon as the new one reaches them.");
+                    "Test the snapshot on a copy that replaces no cluster, and has neither the "
+                    "cluster's VIP and API names nor its uploads.");
+    again->add_flag("--force", flags.force, "Accept a snapshot that was taken of a drill.");
     add_host_options(again, &flags.host);
     add_s3_options(again, &s3_flags);
     again

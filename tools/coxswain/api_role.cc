@@ -17,7 +17,9 @@
 #include "base/cgroup.h"
 #include "base/file.h"
 #include "base/log.h"
+#include "hosts/agent/node_agent.h"
 #include "hosts/keys/join_service.h"
+#include "hosts/node/rivals.h"
 #include "hosts/balancer/haproxy_sync.h"
 #include "hosts/worker/pod_tunnel.h"
 #include "kvstore/history_compactor.h"
@@ -259,6 +261,8 @@ struct ApiLoop {
         api().mount(std::string(hosts::kPathPrefix), [this, local](auto exchange) {
             if (local != nullptr && exchange->target() == kBackendsPath)
                 return serve_backends(&config, local, store.get(), std::move(exchange));
+            if (local != nullptr && local->agent() != nullptr && exchange->target() == kLineagePath)
+                return local->agent()->serve_lineage(std::move(exchange));
             return joins->serve(std::move(exchange));
         });
     }

@@ -35,6 +35,7 @@
 #include "net/tls_session.h"
 #include "net/client.h"
 #include "hosts/node/lineage.h"
+#include "hosts/node/outages.h"
 
 namespace tools {
 
@@ -198,7 +199,8 @@ struct HostDuties final : kvstore::MemberService {
         auto made = NodeAgent::start(*loop, {config.host_dir, snapshot_dir(), times,
                                              [this] { return uploader ? uploader->error() : ""; },
                                              kvstore::make_local_client(*loop, *loop, *node),
-                                             [this] { return origin().client_urls; }});
+                                             [this] { return origin().client_urls; },
+                                             [this] { return node->replica().leader() != raft::kNobody; }});
         if (made)
             node_agent = std::move(*made);
         else
@@ -347,6 +349,7 @@ base::Status prepare_directory(const Config& c) {
     if (c.is_etcd) TRY_VOID(import_etcd_directory(own));
     TRY_VOID(install_committed_restore(c.store.data_dir));
     TRY_VOID(check_not_replaced(c.store.data_dir));
+    if (!c.host_dir.empty()) note_downtime(c.store.data_dir);
     return c.store.force_new_cluster ? force_new_cluster(own) : forget_forced_cluster(own.data_dir);
 }
 
