@@ -5,11 +5,9 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <atomic>
 #include <chrono>
 #include <cstdlib>
 #include <cstring>
-#include <limits>
 
 #include "api/budget.h"
 #include "base/account.h"
@@ -17,17 +15,8 @@
 #include "base/planted_cluster.h"
 #include "base/random.h"
 #include "test/fuzz/api/requests.h"
+#include "test/fuzz/heap_cap.h"
 #include "test/fuzz/target.h"
-
-// From <sanitizer/allocator_interface.h>, which the linter's Clang does not have.
-// NOLINTBEGIN(clang-diagnostic-reserved-identifier)
-extern "C" {
-int __sanitizer_get_ownership(const volatile void* block);
-std::size_t __sanitizer_get_allocated_size(const volatile void* block);
-int __sanitizer_install_malloc_and_free_hooks(void (*on_malloc)(const volatile void*, std::size_t),
-                                              void (*on_free)(const volatile void*));
-}
-// NOLINTEND(clang-diagnostic-reserved-identifier)
 
 namespace fuzz {
 namespace {
@@ -42,26 +31,10 @@ constexpr std::chrono::seconds kFixedTime{8 * kSlowdown};
 constexpr std::chrono::microseconds kTimePerByte{3 * kSlowdown};
 
 constexpr int kMaxSteps = 2;
-constexpr std::int64_t kUnlimited = std::numeric_limits<std::int64_t>::max() / 2;
-
-// What the current request may still allocate.
-std::atomic<std::int64_t> bytes_left = kUnlimited;
-
-void on_allocation(const volatile void* /*block*/, std::size_t size) {
-    bytes_left -= static_cast<std::int64_t>(size);
-    if (bytes_left >= 0) return;
-    bytes_left = kUnlimited;
-    CHECK(false, "amplification: the request exceeds its share of memory");
-}
-
-void on_free(const volatile void* block) {
-    if (__sanitizer_get_ownership(block) != 0)
-        bytes_left += static_cast<std::int64_t>(__sanitizer_get_allocated_size(block));
-}
 
 struct Fixture {
     Fixture() {
-        __sanitizer_install_malloc_and_free_hooks(on_allocation, on_free);
+        watch_heap();
         if (const char* bug = std::getenv("COXSWAIN_PLANT")) base::planted_cluster_bug = bug;
     }
     Server server;

@@ -11,6 +11,8 @@ namespace fuzz {
 class MemoryDisk final : public raft::Disk {
   public:
     std::map<std::string, std::string> files;
+    // If set, it is given each write's callback, to call it later.
+    base::UniqueFunction<void(base::UniqueFunction<void()>)> defer;
 
     base::Result<std::vector<std::string>> list() override {
         std::vector<std::string> out;
@@ -35,7 +37,7 @@ class MemoryDisk final : public raft::Disk {
         }
         for (const auto& name : batch.removes)
             files.erase(name);
-        if (done) done();
+        if (done) defer ? defer(std::move(done)) : done();
     }
     void on_trouble(base::UniqueFunction<void(base::Status)>) override {}
 };

@@ -5,6 +5,7 @@ fuzz_targets = {
   'bolt': [kv_backup_dep],
   'cel': [schema_dep],
   'command': [kv_node_dep],
+  'etcd': [declare_dependency(sources: files('etcd/messages.cc')), kv_server_dep, kv_host_dep],
   'gateway': [kv_server_dep],
   'http': [net_dep],
   'peer': [raft_wire_dep, net_dep],
