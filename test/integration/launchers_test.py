@@ -273,6 +273,7 @@ def errors_name_the_flag():
     fails("./etcd --enable-v2", "--enable-v2")
     fails("./etcd --listen-client-urls=https://127.0.0.1:0", "--cert-file is required")
     fails(f"./etcd --listen-peer-urls=https://127.0.0.1:0 {TLS}", "--peer-cert-file is required")
+    fails("./etcd --auto-tls --client-cert-auth", "--client-cert-auth cannot be combined with --auto-tls")
     fails("./kube-apiserver", "--etcd-servers is required")
     fails("./kube-apiserver --authorization-mode=ABAC", "ABAC is not supported")
     fails("./kube-apiserver --etcd-servers-overrides=/pods#http://127.0.0.1:1", "--etcd-servers-overrides")

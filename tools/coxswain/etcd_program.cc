@@ -57,7 +57,9 @@ base::Status complete_listeners(Config* c) {
     prefer_certificate("--auto-tls", c->tls, &store.auto_tls);
     prefer_certificate("--peer-auto-tls", store.peer_tls, &store.peer_auto_tls);
     if (store.auto_tls && store.client_cert_auth && c->tls.ca.empty())
-        LOG_WARN("main", "--auto-tls overrides --client-cert-auth: clients need no certificate");
+        return base::invalid_argument(
+            "--client-cert-auth cannot be combined with --auto-tls, which verifies no client; set "
+            "--cert-file, --key-file and --trusted-ca-file instead");
     for (std::string& listen : store.listen_client) {
         TRY(const MemberUrl url,
             complete_listener("--listen-client-urls", &listen, &store.advertise_client));
