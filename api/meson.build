@@ -7,7 +7,7 @@ sources = files(
   'human_duration.cc', 'lease_term.cc', 'names.cc', 'node_affinity.cc', 'object.cc',
   'quantity.cc', 'references.cc', 'release.cc', 'scheme.cc', 'selector.cc', 'service_account.cc', 'status.cc', 'util.cc', 'codec/canonical.cc', 'codec/decode.cc',
   'codec/duplicates.cc', 'codec/encode.cc', 'codec/envelope.cc', 'codec/equal.cc', 'codec/field_access.cc', 'codec/proto_files.cc', 'codec/reader.cc', 'codec/scalars.cc',
-  'codec/text.cc', 'codec/types.cc', 'codec/value.cc', 'codec/wire.cc', 'codec/yaml.cc', 'codec/yaml_text.cc', 'patch/json_patch.cc', 'patch/scope.cc', 'patch/strategic.cc',
+  'codec/text.cc', 'codec/types.cc', 'codec/value.cc', 'codec/wire.cc', 'codec/yaml.cc', 'codec/yaml_file.cc', 'codec/yaml_text.cc', 'patch/json_patch.cc', 'patch/scope.cc', 'patch/strategic.cc',
   'codec/projection.cc', 'codec/raw_json.cc', 'codec/scan.cc', 'beta_json.cc', 'url.cc')
 api_lib = static_library('api', joined ? run_command(join, sources, check: true).stdout().strip().split('\n') : sources,
   'codec/json_equal.cc',

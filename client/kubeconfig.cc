@@ -11,7 +11,7 @@
 #include <map>
 #include <set>
 
-#include "api/codec/yaml.h"
+#include "api/codec/yaml_file.h"
 #include "base/bytes.h"
 #include "base/file.h"
 #include "client/exec_credential.h"
@@ -88,11 +88,10 @@ struct MergedKubeconfig {
 
     base::Status add(const std::string& file) {
         TRY(const std::string text, base::read_file(file));
-        const auto parsed = api::parse_yaml(text);
-        if (!parsed) return parsed.error().with_context(file);
-        if (parsed->is_null()) return {};
-        if (!parsed->is_object()) return base::invalid_argument(file + " is not a kubeconfig");
-        const KubeconfigEntry root(parsed->as_object(), file, "");
+        TRY(const auto yaml, read_yaml_file(text, file));
+        if (yaml.root.is_null()) return {};
+        if (!yaml.root.is_object()) return base::invalid_argument(file + " is not a kubeconfig");
+        const KubeconfigEntry root(yaml.root.as_object(), file, "");
         TRY(const auto current, root.get<std::string>("current-context"));
         if (current_context.empty()) current_context = current;
         for (const std::string kind : {"cluster", "user", "context"}) {

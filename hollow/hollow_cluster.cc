@@ -9,7 +9,7 @@ base::Result<std::vector<stages::Stage>> read_stage_files(const std::vector<std:
     std::vector<stages::Stage> out;
     for (const auto& file : files) {
         TRY(const std::string text, base::read_file(file));
-        auto read = stages::read_stages(text);
+        auto read = stages::read_stages(text, file);
         if (!read) return read.error().with_context(file);
         if (read->empty()) LOG_WARN("hollow", "--stages {} contains no usable Stage", file);
         std::move(read->begin(), read->end(), std::back_inserter(out));

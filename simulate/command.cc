@@ -1,6 +1,5 @@
 #include "simulate/command.h"
 
-#include <re2/re2.h>
 #include <unistd.h>
 
 #include <cstdio>
@@ -156,10 +155,7 @@ int run_command(const Command& command) {
         return *verdict == Verdict::kPass   ? 0
                : *verdict == Verdict::kFail ? kExpectationFailed
                                             : kNoVerdict;
-    // An unquoted password that begins with "*" is a YAML alias, which the error would name.
-    std::string why = verdict.error().message;
-    RE2::Replace(&why, "anchor '.*'", "anchor");
-    fmt::print(stderr, "coxswain: {}\n", printable(why));
+    fmt::print(stderr, "coxswain: {}\n", printable(verdict.error().message));
     return kBadInput;
 }
 

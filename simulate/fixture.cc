@@ -6,7 +6,7 @@
 #include <filesystem>
 
 #include "api/codec/json.h"
-#include "api/codec/yaml.h"
+#include "api/codec/yaml_file.h"
 #include "kinds/kind.h"
 #include "simulate/input/sources.h"
 #include "simulate/loader.h"
@@ -167,10 +167,9 @@ base::Result<std::string> read_fixture(const std::string& request) {
         TRY(scenario, read_scenario(file, ScenarioUse::kSettings));
     }
     for (const Field& text : flags["pools"].items()) {
-        const auto pool = api::parse_yaml(text.text());
-        if (!pool) return pool.error().with_context("--node-pool");
+        TRY(const auto pool, api::read_yaml_file(text.text(), "--node-pool"));
         TRY(const Scenario more,
-            read_scenario(Field::of(json::object{{"nodes", *pool}}, "--node-pool"),
+            read_scenario(Field::of(json::object{{"nodes", pool.root}}, "--node-pool"),
                           ScenarioUse::kSettings));
         scenario.nodes.insert(scenario.nodes.end(), more.nodes.begin(), more.nodes.end());
     }

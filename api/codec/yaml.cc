@@ -13,6 +13,7 @@
 #include "api/codec/bounded.h"
 #include "api/codec/duplicates.h"
 #include "api/codec/json.h"
+#include "api/codec/yaml_located.h"
 #include "api/codec/yaml_scalar.h"
 #include "base/bytes.h"
 #include "base/planted_cluster.h"
@@ -28,12 +29,17 @@ constexpr std::string_view kMergeKey = "<<";
 // What is wrong with a document that libyaml can read.
 struct Refused {
     std::string why;
+    std::optional<codec::YamlFault> fault = {};  // if libyaml cannot
 };
 
 bool one_of(std::string_view s, std::initializer_list<std::string_view> all) {
     for (const auto a : all)
         if (a == s) return true;
     return false;
+}
+
+bool spells_null(std::string_view s) {
+    return one_of(s, {"", "~", "null", "Null", "NULL"});
 }
 
 // Go's ParseInt with base 0: 0x, 0o, 0b, a leading 0 for octal.
@@ -91,7 +97,7 @@ bool real(std::string_view s, json::value* out) {
 }
 
 json::value plain_scalar(const std::string& s) {
-    if (one_of(s, {"", "~", "null", "Null", "NULL"})) return nullptr;
+    if (spells_null(s)) return nullptr;
     if (one_of(s, {"y", "Y", "true", "True", "TRUE", "yes", "Yes", "YES", "on", "On", "ON"}))
         return true;
     if (one_of(s, {"n", "N", "false", "False", "FALSE", "no", "No", "NO", "off", "Off", "OFF"}))
@@ -149,12 +155,18 @@ std::string key_text(const json::value& key) {
 // Builds a document's value out of the parser's events.
 class Builder {
   public:
-    Builder(Budget* budget, JsonProblems* duplicates) : budget_(budget), duplicates_(duplicates) {}
+    // `file` is null for a request body.
+    Builder(Budget* budget, JsonProblems* duplicates, codec::LocatedYaml* file = nullptr)
+        : budget_(budget), duplicates_(duplicates), file_(file) {}
 
     json::value take() { return std::move(result_); }
+    YamlDocument take_document() { return {take(), std::move(lines_)}; }
 
     void on_event(const yaml_event_t& e) {
         line_ = e.start_mark.line + 1;
+        if (file_ != nullptr && e.type != YAML_SEQUENCE_END_EVENT &&
+            e.type != YAML_MAPPING_END_EVENT)
+            locate();
         switch (e.type) {
             case YAML_ALIAS_EVENT:
                 return alias(text(e.data.alias.anchor));
@@ -185,6 +197,8 @@ class Builder {
         bool merging = false;
         bool is_in_array = false;
         std::string key;
+        std::size_t key_line = 0;
+        std::string path;                 // as in YamlDocument::lines
         std::set<std::string> inherited;  // keys that only a merge has set
 
         bool expects_key() const { return value.is_object() && !has_key; }
@@ -194,6 +208,21 @@ class Builder {
         return s == nullptr ? "" : reinterpret_cast<const char*>(s);
     }
 
+    // Notes where the key or the value of this event begins.
+    void locate() {
+        if (open_.empty()) return void(lines_.emplace("", line_));
+        Open& in = open_.back();
+        if (in.expects_key()) return void(in.key_line = line_);
+        if (!file_->records_lines) return;
+        const auto* items = in.value.if_array();
+        path_ = in.path + (items != nullptr ? fmt::format("[{}]", items->size()) : "." + in.key);
+        lines_.emplace(path_, items != nullptr ? line_ : in.key_line);
+    }
+    void note_repeat(Open* in, const json::value& value) {
+        const json::value* earlier = in->value.get_object().if_contains(in->key);
+        if (earlier != nullptr && in->inherited.erase(in->key) == 0)
+            file_->repeats.push_back({in->key_line, in->key, open_.size() == 1, *earlier == value});
+    }
     void alias(const std::string& anchor) {
         const bool inside = std::any_of(open_.begin(), open_.end(),
                                         [&](const Open& o) { return o.anchor == anchor; });
@@ -217,7 +246,11 @@ class Builder {
             open_.back().has_key = open_.back().merging = true;
             return;
         }
-        done(scalar(text(s.tag), plain, value), text(s.anchor));
+        const std::string tag = text(s.tag);
+        if (file_ != nullptr && file_->line_of_local_tag == 0 && tag.starts_with('!'))
+            file_->line_of_local_tag = line_;
+        const bool is_text = file_ != nullptr && file_->keeps_text && !spells_null(value);
+        done(scalar(tag, plain && !is_text, value), text(s.anchor));
     }
     void draw(std::size_t bytes) {
         if (!budget_->draw(open_.size(), bytes)) throw Refused{"yaml: " + budget_->reason()};
@@ -233,6 +266,7 @@ class Builder {
         Open o;
         o.value = std::move(empty);
         o.anchor = std::move(anchor);
+        o.path = path_;
         o.is_in_array = o.value.is_array() || (!open_.empty() && open_.back().is_in_array);
         open_.push_back(std::move(o));
     }
@@ -258,10 +292,9 @@ class Builder {
                                                    in.key.substr(0, kMaxProblemPath)));
         } else {
             in.has_key = false;
-            if (std::exchange(in.merging, false))
-                merge(&in, v);
-            else
-                in.value.get_object().insert_or_assign(in.key, std::move(v));
+            if (std::exchange(in.merging, false)) return merge(&in, v);
+            if (file_ != nullptr) note_repeat(&in, v);
+            in.value.get_object().insert_or_assign(in.key, std::move(v));
         }
     }
     // As Go's decoder does it, in the order of the text: what comes later wins. Of a list of maps
@@ -285,6 +318,9 @@ class Builder {
 
     Budget* budget_;
     JsonProblems* duplicates_;
+    codec::LocatedYaml* file_;
+    std::map<std::string, std::size_t> lines_;
+    std::string path_;  // of the latest value
     std::size_t line_ = 0;
     std::vector<Open> open_;
     std::map<std::string, json::value> anchors_;
@@ -307,7 +343,7 @@ class Parser {
     template <class See>
     bool next(See see) {
         yaml_event_t event;
-        if (yaml_parser_parse(&parser_, &event) != 1) throw Refused{"yaml: " + fault()};
+        if (yaml_parser_parse(&parser_, &event) != 1) throw fault();
         const std::unique_ptr<yaml_event_t, void (*)(yaml_event_t*)> held(&event,
                                                                           yaml_event_delete);
         if (event.type == YAML_STREAM_END_EVENT) return false;
@@ -316,18 +352,19 @@ class Parser {
     }
 
   private:
-    std::string fault() const {
-        const char* problem =
+    Refused fault() const {
+        std::string problem =
             parser_.problem != nullptr ? parser_.problem : "unknown problem parsing YAML content";
+        std::size_t line =
+            (parser_.problem_mark.line != 0 ? parser_.problem_mark : parser_.context_mark).line;
         // Bytes that are no text have a place in the input only.
         if (parser_.error == YAML_READER_ERROR) {
-            const auto before = text_.substr(0, parser_.problem_offset);
-            return fmt::format("line {}: {} (is it UTF-8?)",
-                               1 + std::count(before.begin(), before.end(), '\n'), problem);
+            line = std::size_t(std::ranges::count(text_.substr(0, parser_.problem_offset), '\n'));
+            problem += " (is it UTF-8?)";
         }
-        const auto& mark =
-            parser_.problem_mark.line != 0 ? parser_.problem_mark : parser_.context_mark;
-        return fmt::format("line {}: {}", mark.line + 1, problem);
+        const std::string context = parser_.context != nullptr ? parser_.context : "";
+        return {fmt::format("yaml: line {}: {}", line + 1, problem),
+                codec::YamlFault{line + 1, context.empty() ? problem : context + ": " + problem}};
     }
 
     std::string_view text_;
@@ -351,6 +388,19 @@ Budget budget_of_file(std::string_view text) {
     Budget out;
     out.extend({.elements = text.size(), .bytes = 2 * Budget::kElementBytes * text.size()});
     return out;
+}
+
+// kubectl splits a file before it parses it, so each document may begin with a byte order mark.
+std::string without_inner_marks(std::string_view text) {
+    constexpr std::string_view kMark = "\n\uFEFF";
+    std::string kept;
+    std::size_t from = 0;
+    for (auto at = text.find(kMark); at != text.npos; at = text.find(kMark, at + 1)) {
+        if (!text.substr(text.substr(0, at).rfind('\n') + 1).starts_with("---")) continue;
+        kept += text.substr(from, at + 1 - from);
+        from = at + kMark.size();
+    }
+    return kept.append(text.substr(from));
 }
 
 base::Result<std::vector<json::value>> parse(std::string_view text, bool only_first,
@@ -406,17 +456,33 @@ base::Result<json::value> parse_yaml(std::string_view text, JsonProblems* duplic
 
 base::Result<std::vector<json::value>> parse_yaml_documents(std::string_view text, JsonProblems* duplicates) {
     Budget budget = budget_of_file(text);
-    // kubectl splits a file before it parses it, so each document may begin with a byte order mark.
-    constexpr std::string_view kMark = "\n\uFEFF";
-    std::string kept;
-    std::size_t from = 0;
-    for (auto at = text.find(kMark); at != text.npos; at = text.find(kMark, at + 1)) {
-        if (!text.substr(text.substr(0, at).rfind('\n') + 1).starts_with("---")) continue;
-        kept += text.substr(from, at + 1 - from);
-        from = at + kMark.size();
+    return parse(without_inner_marks(text), false, duplicates, &budget);
+}
+
+void codec::parse_located_yaml(std::string_view text, LocatedYaml* out) {
+    const std::string kept = without_inner_marks(text);
+    Budget budget = budget_of_file(kept);
+    std::size_t line = 1;
+    try {
+        check_directives(kept);
+        Parser parser(kept);
+        std::optional<Builder> builder;
+        const auto see = [&](const yaml_event_t& event) {
+            line = event.start_mark.line + 1;
+            if (event.type == YAML_DOCUMENT_START_EVENT) {
+                builder.emplace(&budget, nullptr, out);
+            } else if (event.type == YAML_DOCUMENT_END_EVENT) {
+                YamlDocument document = builder->take_document();
+                if (!document.root.is_null()) out->documents.push_back(std::move(document));
+            } else if (builder) {
+                builder->on_event(event);
+            }
+        };
+        while (parser.next(see)) {
+        }
+    } catch (const Refused& e) {
+        out->fault = e.fault.value_or(YamlFault{line, e.why});
     }
-    if (from != 0) text = kept.append(text.substr(from));
-    return parse(text, false, duplicates, &budget);
 }
 
 base::Status read_settings(std::string_view text, const TypeMeta& type,

@@ -3,6 +3,7 @@
 #include <filesystem>
 
 #include "api/codec/yaml.h"
+#include "api/codec/yaml_file.h"
 #include "api/names.h"
 #include "api/release.h"
 #include "apiserver/admission/admission.h"
@@ -164,7 +165,7 @@ base::Status read_plugin_config(const files::Plugin& plugin, AdmissionConfig* ou
         const auto file =
             std::filesystem::path(out->options.config_file).parent_path() / plugin.path();
         TRY(text, base::read_file(file));
-        warn_of_extra_documents(file, text);
+        TRY_VOID(api::read_yaml_file(text, file.string()));
     }
     if (name == "PodSecurity") return read_pod_security(text, &out->pod_security);
     if (name == "EventRateLimit") return read_event_limits(text, out);
@@ -191,7 +192,7 @@ base::Status read_admission_file(AdmissionConfig* out) {
     auto types = config_versions("AdmissionConfiguration");
     types.back().api_version = "apiserver.k8s.io/v1alpha1";
     TRY_VOID(parse_config(text, types, &file));
-    warn_of_extra_documents(out->options.config_file, text);
+    TRY_VOID(api::read_yaml_file(text, out->options.config_file));
     std::set<std::string> seen;
     for (const auto& plugin : file.plugins()) {
         if (!seen.insert(plugin.name()).second) {

@@ -3,6 +3,7 @@
 #include <bit>
 
 #include "api/status.h"
+#include "api/codec/yaml_file.h"
 #include "apiserver/config/config_file.h"
 #include "base/conditions.h"
 #include "base/file.h"
@@ -43,7 +44,7 @@ base::Result<std::unique_ptr<Log>> Log::open(const Options& options, const Egres
     if (!text) return text.error().with_context("--audit-policy-file");
     auto policy = Policy::read(*text);
     if (!policy) return policy.error().with_context("--audit-policy-file " + options.policy_file);
-    warn_of_extra_documents(options.policy_file, *text);
+    TRY_VOID(api::read_yaml_file(*text, options.policy_file));
     std::optional<LogFile> file;
     if (!options.path.empty())
         if (auto made = file.emplace(options).append(""); !made)

@@ -1,6 +1,7 @@
 #include "apiserver/config/config_file.h"
 
 #include "api/codec/yaml.h"
+#include "api/codec/yaml_file.h"
 #include "base/conditions.h"
 #include "base/file.h"
 #include "base/log.h"
@@ -19,12 +20,6 @@ base::Status parse_config(std::string_view text, const std::vector<api::TypeMeta
     const auto found = api::peek_type(api::json_text(value));
     const bool is_known = found && std::ranges::count(types, *found) > 0;
     return api::read_settings(text, is_known ? *found : types.front(), out);
-}
-
-void warn_of_extra_documents(const std::string& path, std::string_view text) {
-    if (const auto all = api::parse_yaml_documents(text); !all || all->size() > 1)
-        LOG_WARN("config", "{}: only the first YAML document is read; merge the others into it",
-                 path);
 }
 
 base::Status first_error(const kinds::FieldErrors& errors) {
@@ -58,7 +53,10 @@ base::Result<std::string> ReloadedFile::contents() const {
 base::Status ReloadedFile::follow(std::string path, Apply apply, Read read) {
     read_ = std::move(read);
     path_ = std::move(path);
-    apply_ = std::move(apply);
+    apply_ = [this, apply = std::move(apply)](const std::string& text) -> base::Status {
+        if (!read_) TRY_VOID(api::read_yaml_file(text, path_));
+        return apply(text);
+    };
     const auto text = contents();
     if (!text) return text.error().with_context(flag_);
     if (const auto applied = apply_(*text); !applied)
@@ -103,7 +101,6 @@ void ReloadedFile::report(const base::Status& applied) const {
     base::report_success(base::ConditionType::kReload, flag_);
     LOG_INFO("apiserver", "loaded {} {}", flag_, path_);
     metrics_.set_current(last_tried_);
-    if (!read_) warn_of_extra_documents(path_, last_tried_);
 }
 
 }  // namespace apiserver

@@ -19,8 +19,6 @@ std::vector<api::TypeMeta> config_versions(const std::string& kind,
 // Parses YAML that has one of `types`. Unknown and duplicate fields are errors.
 base::Status parse_config(std::string_view text, const std::vector<api::TypeMeta>& types,
                           google::protobuf::Message* out);
-// Logs a warning if the file has more than one YAML document. As upstream, only the first is read.
-void warn_of_extra_documents(const std::string& path, std::string_view text);
 // InvalidArgument with the first of `errors`, if there is one.
 base::Status first_error(const kinds::FieldErrors& errors);
 

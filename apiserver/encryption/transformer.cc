@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "api/codec/yaml_file.h"
 #include "apiserver/config/config_file.h"
 #include "apiserver/encryption/readability.h"
 #include "base/check.h"
@@ -18,9 +19,7 @@ ReloadMetrics encryption_reloads() {
     return {"encryption"};
 }
 
-void warn_of_ineffective_settings(const std::string& path, const std::string& text,
-                                  const std::vector<Rule>& rules) {
-    warn_of_extra_documents(path, text);
+void warn_of_ineffective_settings(const std::string& path, const std::vector<Rule>& rules) {
     for (const Rule& rule : rules)
         for (const std::string& name : rule.resources)
             if (!can_match_resource(name))
@@ -54,6 +53,7 @@ base::Status Transformer::open(const Transformer* sequencer) {
 base::Result<Transformer::File> Transformer::parse(std::string text, DekCaches deks) const {
     File out;
     TRY(out.rules, parse_configuration(text));
+    TRY_VOID(api::read_yaml_file(text, options_.file));
     out.text = std::move(text);
     out.deks = std::move(deks);
     for (const Rule& rule : out.rules)
@@ -74,7 +74,7 @@ void Transformer::adopt(File file) {
     file_ = std::move(file);
     if (!is_worker()) {
         encryption_reloads().set_current(file_.text);
-        warn_of_ineffective_settings(options_.file, file_.text, file_.rules);
+        warn_of_ineffective_settings(options_.file, file_.rules);
     }
     rebuild();
     update_health();

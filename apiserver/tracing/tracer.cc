@@ -7,6 +7,7 @@
 #include <boost/algorithm/hex.hpp>
 
 #include "api/codec/wire.h"
+#include "api/codec/yaml_file.h"
 #include "apiserver/config/config_file.h"
 #include "apiserver/config/files.pb.h"
 #include "apiserver/flow/ticket.h"
@@ -199,6 +200,7 @@ base::Result<std::unique_ptr<Tracer>> Tracer::open(base::Loop& loop, const std::
     TRY(const std::string text, base::read_file(path));
     files::TracingConfiguration file;
     TRY_VOID(parse_config(text, config_versions("TracingConfiguration"), &file));
+    TRY_VOID(api::read_yaml_file(text, path));
     const int rate = file.samplingratepermillion();
     if (rate < 0 || rate > kAlwaysSampled)
         return base::invalid_argument("samplingRatePerMillion: must be from 0 to 1000000");

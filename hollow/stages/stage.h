@@ -92,7 +92,7 @@ struct Stage {
 // All stages of a text with one or more YAML documents; other kinds of KWOK's are left out, and so
 // are stages without a selector, as KWOK does. InvalidArgument names the stage and what it has that
 // is not known here.
-base::Result<std::vector<Stage>> read_stages(std::string_view text);
+base::Result<std::vector<Stage>> read_stages(std::string_view text, std::string_view name = "stages");
 
 // The one that the object enters next, by their weights; null: none.
 const Stage* pick(const std::vector<const Stage*>& stages, const boost::json::value& object,

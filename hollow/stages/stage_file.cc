@@ -6,7 +6,7 @@
 #include <boost/json/object.hpp>
 
 #include "api/codec/json.h"
-#include "api/codec/yaml.h"
+#include "api/codec/yaml_file.h"
 #include "base/log.h"
 #include "hollow/stages/functions.h"
 #include "hollow/stages/stage.h"
@@ -250,8 +250,8 @@ base::Result<std::optional<Stage>> read_stage(const json::value& document) {
 
 }  // namespace
 
-base::Result<std::vector<Stage>> read_stages(std::string_view text) {
-    TRY(const auto documents, api::parse_yaml_documents(text));
+base::Result<std::vector<Stage>> read_stages(std::string_view text, std::string_view name) {
+    TRY(const auto documents, api::read_yaml_documents(text, name));
     std::vector<Stage> out;
     for (const auto& document : documents) {
         const Part part(&document, "");

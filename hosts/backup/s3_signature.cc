@@ -1,5 +1,6 @@
 #include "hosts/backup/s3_signature.h"
 
+#include <absl/strings/str_replace.h>
 #include <fmt/chrono.h>
 #include <openssl/hmac.h>
 
@@ -42,9 +43,12 @@ base::Result<S3Credentials> read_s3_credentials(const std::string& file) {
     }
     const auto text = base::read_file(file);
     if (!text) return text.error().with_context("--snapshot-s3-credentials-file");
+    if (text->find('\0') != text->npos) return base::invalid_argument(file + " is not UTF-8 text");
     const std::string profile = "[" + environment_value("AWS_PROFILE", "default") + "]";
     std::map<std::string, std::string> values;
-    std::istringstream lines(text->substr(text->starts_with("\xEF\xBB\xBF") ? 3 : 0));
+    // A key that was copied from a web page may have a no-break space beside it.
+    std::istringstream lines(
+        absl::StrReplaceAll(*text, {{"\uFEFF", ""}, {"\u00A0", " "}, {"\r", "\n"}}));
     bool is_in_profile = false;
     for (std::string line; std::getline(lines, line);) {
         boost::trim(line);

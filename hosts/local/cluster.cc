@@ -11,7 +11,7 @@
 #include <thread>
 
 #include "api/codec/quote.h"
-#include "api/codec/yaml.h"
+#include "api/codec/yaml_file.h"
 #include "api/hollow.h"
 #include "base/bytes.h"
 #include "base/candidate.h"
@@ -49,13 +49,18 @@ std::string disable_component_ports_in_range(const ClusterOptions& options) {
     return out;
 }
 
+// Empty if it cannot be read, which its server reports.
+Settings settings_in(const std::string& file) {
+    return parse_settings(base::read_file(file).value_or(""), file).value_or(Settings());
+}
+
 // False if a member's configuration turns that controller off.
 bool creates_service_accounts(const std::string& file) {
-    const auto config = api::parse_yaml(base::read_file(file).value_or("")).value_or(nullptr);
-    const auto& selection = value_at(config, "/controllers");
-    if (selection.is_null()) return true;
+    const Settings config = settings_in(file);
+    const auto selection = std::ranges::find(config.entries, "controllers", &Setting::key);
+    if (selection == config.entries.end() || selection->is_null) return true;
     std::set<std::string> words;
-    boost::split(words, boost::json::serialize(selection), boost::is_any_of("[\", ]"));
+    boost::split(words, comma_separated(config.list("controllers")), boost::is_any_of(", "));
     const auto has = [&](const std::string& name) {
         return words.contains(name) || words.contains(name + "-controller");
     };
@@ -64,9 +69,7 @@ bool creates_service_accounts(const std::string& file) {
 
 // Earlier releases did not record a cluster's directory, but its first member's settings name it.
 std::string origin_by_config(const std::string& directory) {
-    const auto config =
-        api::parse_yaml(base::read_file(directory + "/m1/config.yaml").value_or(std::string()));
-    const std::string data = string_at(config.value_or(nullptr), "/data-dir");
+    const std::string data = settings_in(directory + "/m1/config.yaml").text("data-dir");
     constexpr std::string_view kEnd = "/m1/data";
     return data.ends_with(kEnd) ? data.substr(0, data.size() - kEnd.size()) : directory;
 }
@@ -347,7 +350,8 @@ base::Result<Cluster> Cluster::open_even_if_moved(const std::string& directory) 
     if (!text)
         return base::not_found("--cluster " + directory +
                                " does not contain a cluster (no cluster.yaml)");
-    TRY(const auto root, in_context(api::parse_yaml(*text), directory + "/cluster.yaml"));
+    TRY(const auto yaml, api::read_yaml_file(*text, directory + "/cluster.yaml"));
+    const boost::json::value& root = yaml.root;
     const char* last_key = "";
     const auto field = [&](const boost::json::value& object,
                            const char* key) -> const boost::json::value& {

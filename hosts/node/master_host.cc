@@ -61,10 +61,16 @@ base::Result<hosts::Lifetimes> lifetimes_in(const std::vector<std::string>& sett
 
 // Only the node's identity, so that a mistake elsewhere in the file keeps no command from running.
 base::Status read_identity(const std::string& text, const std::string& file, ConfigReader& reader) {
-    TRY(Settings settings, parse_settings(text, file));
-    std::erase_if(settings.entries, [](const Setting& one) {
-        return !is_per_host(one.key) && !one.key.ends_with("-lifetime");
-    });
+    const auto is_other = [](const std::string& key) {
+        return !is_per_host(key) && !key.ends_with("-lifetime");
+    };
+    std::string own = text;  // without the other keys, which may be repeated
+    for (const std::string& line : lines_of(text))
+        if (const std::string key = line.substr(0, line.find(':')); is_other(key))
+            own = without_key(own, key);
+    const auto whole = parse_settings(text, file), part = parse_settings(own, file);
+    TRY(Settings settings, !whole && part && !part->entries.empty() ? part : whole);
+    std::erase_if(settings.entries, [&](const Setting& one) { return is_other(one.key); });
     TRY_VOID(reader.add_file(settings, file));
     TRY_VOID(reader.apply());
     return reader.config.lifetimes.check();

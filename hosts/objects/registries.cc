@@ -5,9 +5,10 @@
 
 #include <algorithm>
 
-#include "api/codec/yaml.h"
+#include "api/codec/yaml_file.h"
 #include "hosts/node/host_api.h"
 #include "hosts/objects/spec_manifests.h"
+#include "hosts/settings/setting.h"
 #include "net/https_proxy.h"
 #include "net/pki.h"
 
@@ -26,67 +27,87 @@ bool is_registry_host(const std::string& text) {
            std::ranges::all_of(text, is_allowed);
 }
 
-// `value`, which is null or a mapping. Unless `fields` is empty, it may have no others.
-base::Result<json::object> mapping_of(const json::value& value, const std::string& path,
-                                      const std::vector<std::string_view>& fields = {}) {
-    if (value.is_null()) return json::object();
-    if (!value.is_object()) return base::invalid_argument(path + ": expected a mapping");
-    for (const auto& entry : value.get_object())
-        if (const std::string_view key = entry.key();
-            !fields.empty() && std::ranges::count(fields, key) == 0)
-            return base::invalid_argument(fmt::format("{}: {:?} is not supported; expected {}",
-                                                      path, key, fmt::join(fields, " or ")));
-    return value.get_object();
-}
+// Reads the file of the setting `registries`. Paths are those of api::YamlDocument.
+struct RegistriesFile {
+    const Config& config;
+    api::YamlDocument yaml;
 
-base::Result<std::string> text_of_field(const json::value& value, const std::string& path) {
-    if (value.is_null() || value.is_string()) return string_at(value, "");
-    return base::invalid_argument(path + ": expected a string");
-}
+    base::Error error(const std::string& path, std::string_view problem) const {
+        const std::string& file = config.workers.registries;
+        return base::invalid_argument(
+            fmt::format("{}:{}: {}: {}", file.substr(file.rfind('/') + 1), yaml.line_of(path),
+                        path.empty() ? "the file" : path.substr(1), problem));
+    }
 
-base::Result<RegistryAccess> read_access(const Config& config, const json::value& value,
-                                         const std::string& path) {
-    TRY(json::object entry, mapping_of(value, path, {"auth", "tls"}));
-    TRY(json::object auth, mapping_of(entry["auth"], path + ".auth", {"username", "password"}));
-    TRY(json::object tls,
-        mapping_of(entry["tls"], path + ".tls", {"ca_file", "insecure_skip_verify"}));
-    RegistryAccess out;
-    TRY(out.username, text_of_field(auth["username"], path + ".auth.username"));
-    TRY(out.password, text_of_field(auth["password"], path + ".auth.password"));
-    if (out.username.empty() != out.password.empty())
-        return base::invalid_argument(path + ".auth: expected both username and password");
-    const json::value skips = tls["insecure_skip_verify"];
-    if (!skips.is_null() && !skips.is_bool())
-        return base::invalid_argument(path + ".tls.insecure_skip_verify: expected true or false");
-    out.skips_verification = skips == true;
-    TRY(const std::string file, text_of_field(tls["ca_file"], path + ".tls.ca_file"));
-    if (file.empty()) return out;
-    const auto ca = read_spec_file(config, file);
-    const auto parsed = ca ? net::parse_certificate(*ca) : ca.error();
-    if (!parsed) return parsed.error().with_context(path + ".tls.ca_file");
-    out.ca = *ca;
-    return out;
-}
+    // `value`, which is null or a mapping. Unless `fields` is empty, it may have no others.
+    base::Result<json::object> mapping(const json::value& value, const std::string& path,
+                                       const std::vector<std::string_view>& fields = {}) const {
+        if (value.is_null()) return json::object();
+        if (!value.is_object()) return error(path, "expected a mapping");
+        for (const auto& entry : value.get_object())
+            if (const std::string key = entry.key();
+                !fields.empty() && std::ranges::count(fields, key) == 0)
+                return error(fmt::format("{}.{}", path, key),
+                             fmt::format("{:?} is not supported; expected {}", key,
+                                         fmt::join(fields, " or ")));
+        return value.get_object();
+    }
+
+    base::Result<std::string> text(const json::value& value, const std::string& path) const {
+        if (value.is_structured()) return error(path, "expected a string; put it in quotes");
+        return value.is_string() || value.is_null() ? string_at(value, "") : api::json_text(value);
+    }
+
+    base::Result<RegistryAccess> access(const json::value& value, const std::string& path) const {
+        TRY(json::object entry, mapping(value, path, {"auth", "tls"}));
+        TRY(json::object auth, mapping(entry["auth"], path + ".auth", {"username", "password"}));
+        TRY(json::object tls,
+            mapping(entry["tls"], path + ".tls", {"ca_file", "insecure_skip_verify"}));
+        RegistryAccess out;
+        TRY(out.username, text(auth["username"], path + ".auth.username"));
+        TRY(out.password, text(auth["password"], path + ".auth.password"));
+        if (out.username.empty() != out.password.empty())
+            return error(path + ".auth", "expected both username and password");
+        if (const json::value skips = tls["insecure_skip_verify"]; !skips.is_null()) {
+            const std::string at = path + ".tls.insecure_skip_verify";
+            const auto read =
+                binding::toggle(out.skips_verification).read({text(skips, at).value_or("")});
+            if (!read) return error(at, read.error().message);
+        }
+        TRY(const std::string file, text(tls["ca_file"], path + ".tls.ca_file"));
+        if (file.empty()) return out;
+        const auto ca = read_spec_file(config, file);
+        const auto parsed = ca ? net::parse_certificate(*ca) : ca.error();
+        if (!parsed) return error(path + ".tls.ca_file", parsed.error().message);
+        out.ca = *ca;
+        return out;
+    }
+
+    base::Status read(Registries* out) const {
+        TRY(json::object file, mapping(yaml.root, "", {"mirrors", "configs"}));
+        TRY(const json::object mirrors, mapping(file["mirrors"], ".mirrors"));
+        for (const auto& mirror : mirrors) {
+            const std::string registry(mirror.key()), path = ".mirrors." + registry;
+            TRY(json::object entry, mapping(mirror.value(), path, {"endpoint"}));
+            if (!entry["endpoint"].is_array())
+                return error(path + ".endpoint", "expected a list of URLs");
+            for (const json::value& url : entry["endpoint"].get_array())
+                out->mirrors[registry].push_back(string_at(url, ""));
+        }
+        TRY(const json::object configs, mapping(file["configs"], ".configs"));
+        for (const auto& entry : configs) {
+            const std::string host(entry.key());
+            TRY(out->hosts[host], access(entry.value(), ".configs." + host));
+        }
+        return {};
+    }
+};
 
 base::Status read_registries_file(const Config& config, Registries* out) {
-    TRY(const std::string text, read_spec_file(config, config.workers.registries));
-    TRY(const json::value yaml, api::parse_yaml(text));
-    TRY(json::object file, mapping_of(yaml, "the file", {"mirrors", "configs"}));
-    TRY(const json::object mirrors, mapping_of(file["mirrors"], "mirrors"));
-    for (const auto& mirror : mirrors) {
-        const std::string registry(mirror.key()), path = "mirrors." + registry;
-        TRY(json::object entry, mapping_of(mirror.value(), path, {"endpoint"}));
-        if (!entry["endpoint"].is_array())
-            return base::invalid_argument(path + ".endpoint: expected a list of URLs");
-        for (const json::value& url : entry["endpoint"].get_array())
-            out->mirrors[registry].push_back(string_at(url, ""));
-    }
-    TRY(const json::object configs, mapping_of(file["configs"], "configs"));
-    for (const auto& entry : configs) {
-        const std::string host(entry.key());
-        TRY(out->hosts[host], read_access(config, entry.value(), "configs." + host));
-    }
-    return {};
+    const std::string& path = config.workers.registries;
+    TRY(const std::string text, read_spec_file(config, path));
+    TRY(api::YamlDocument yaml, api::read_yaml_file(text, path, {.keeps_text = true}));
+    return RegistriesFile{config, std::move(yaml)}.read(out);
 }
 
 }  // namespace

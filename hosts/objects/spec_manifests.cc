@@ -6,7 +6,7 @@
 #include <filesystem>
 #include <set>
 
-#include "api/codec/yaml.h"
+#include "api/codec/yaml_file.h"
 #include "api/status.h"
 #include "base/abandon.h"
 #include "base/file.h"
@@ -45,7 +45,7 @@ base::Status collect_objects(json::value value, std::vector<json::value>* out) {
 base::Result<std::vector<json::value>> objects_in_file(const Config& config,
                                                        const std::string& path) {
     TRY(const std::string text, read_spec_file(config, path));
-    TRY(auto documents, api::parse_yaml_documents(text));
+    TRY(auto documents, api::read_yaml_documents(text, path));
     std::vector<json::value> out;
     for (json::value& document : documents)
         if (!document.is_null()) TRY_VOID(collect_objects(std::move(document), &out));

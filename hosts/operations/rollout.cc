@@ -270,8 +270,7 @@ class Rollout final : public RollingChange {
 base::Result<RolloutOptions> with_file_read(RolloutOptions options) {
     if (options.file.empty()) return options;
     TRY(options.text, base::read_file(options.file));
-    TRY(const Spec spec, read_spec(options.file, options.text));
-    warn_of_unused_files(options.file, spec);
+    TRY_VOID(read_spec(options.file, options.text));
     return options;
 }
 

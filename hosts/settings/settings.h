@@ -20,16 +20,16 @@ struct Setting {
 };
 
 struct Settings {
-    std::vector<Setting> entries;  // in file order, including repeated keys
+    std::vector<Setting> entries;  // in file order
 
-    // The scalar values of the first entry with this key; empty if there is none.
+    // The scalar values of the entry with this key; empty if there is none.
     std::vector<std::string> list(std::string_view key) const;
     // The first of list(key), or `fallback`.
     std::string text(std::string_view key, std::string_view fallback = "") const;
 };
 
-// Accepts UTF-8, and UTF-16 with a byte order mark. Empty documents are ignored. Returns
-// InvalidArgument, as "`source`:LINE: problem", for anything but a single mapping.
+// Fails as api::read_yaml_file() does, and for anything but a mapping. A key may be repeated with
+// the same value.
 base::Result<Settings> parse_settings(std::string_view text, std::string_view source);
 
 // InvalidArgument, naming `flag`, unless `path` can be stored in config.yaml and a systemd unit.

@@ -8,6 +8,8 @@
 #include <set>
 
 #include "api/codec/quote.h"
+#include "api/codec/yaml.h"
+#include "base/ascii.h"
 #include "base/bytes.h"
 #include "base/file.h"
 #include "base/sha256.h"
@@ -16,7 +18,7 @@
 #include "hosts/settings/config_reader.h"
 #include "hosts/settings/settings.h"
 #include "hosts/system/aliases.h"
-#include "hosts/system/progress.h"
+#include "hosts/system/text.h"
 
 namespace tools {
 
@@ -67,16 +69,54 @@ bool is_manifest(const Spec& spec, const std::string& key) {
     return ("," + spec_file(spec, "manifests") + ",").find("," + key + ",") != std::string::npos;
 }
 
+// Whether a file is a YAML mapping, or has at most comments before its second document.
+bool is_yaml_file(const std::string& text) {
+    const auto first = api::parse_yaml(text);
+    return first && (first->is_object() || first->is_null());
+}
+
+// The parts of a file that can name another one, which its comments cannot.
+std::string without_comments(const std::string& text) {
+    if (is_yaml_file(text))
+        if (const auto documents = api::parse_yaml_documents(text))
+            return api::json_text(json::array(documents->begin(), documents->end()));
+    std::string out;
+    for (const std::string& line : lines_of(text))
+        if (!base::trim(line).starts_with('#')) out += line + "\n";
+    return out;
+}
+
 // The key of a file that is used but not defined, or "".
 std::string undefined_file(const Spec& spec) {
-    for (const auto& [key, values] : spec)
-        for (const std::string& text : values)
-            for (auto at = is_manifest(spec, key) ? text.npos : text.find(kSpecFiles);
-                 at != text.npos; at = text.find(kSpecFiles, at + 1)) {
-                const auto end = text.find_first_not_of(kFileNameChars, at + kSpecFiles.size());
-                if (std::string file = text.substr(at, end - at); !spec.contains(file)) return file;
-            }
+    for (const auto& [key, values] : spec) {
+        if (is_manifest(spec, key)) continue;
+        std::string text = comma_separated(values);
+        if (key.starts_with(kSpecFiles)) text = without_comments(text);
+        for (auto at = text.find(kSpecFiles); at != text.npos; at = text.find(kSpecFiles, at + 1)) {
+            const auto end = text.find_first_not_of(kFileNameChars, at + kSpecFiles.size());
+            if (std::string file = text.substr(at, end - at); !spec.contains(file)) return file;
+        }
+    }
     return "";
+}
+
+// One of the two texts has been edited, and nothing tells which.
+base::Status check_file_beside(const std::string& path, const std::string& key,
+                               const std::string& defined) {
+    // A YAML block keeps neither the kind of its line ends nor their number at its end.
+    const auto lines = [](std::string text) {
+        std::erase(text, '\r');
+        return text.erase(text.find_last_not_of('\n') + 1);
+    };
+    const auto beside = fs::path(path).replace_filename(key.substr(kSpecFiles.size()));
+    if (std::error_code ec; !fs::is_regular_file(beside, ec) || fs::equivalent(beside, path, ec))
+        return {};
+    TRY(const std::string text, base::read_file(beside));
+    if (lines(text) == lines(defined)) return {};
+    return base::invalid_argument(
+        fmt::format("{} would not be applied, because {} has another text under {}. To use the "
+                    "file, delete that entry. If the entry is right, delete the file",
+                    beside.string(), path, key));
 }
 
 }  // namespace
@@ -100,8 +140,7 @@ base::Result<Spec> parse_spec(std::string_view text, std::string_view source) {
             if (!value) return base::invalid_argument(where + " takes a plain value or a list");
             values.push_back(*value);
         }
-        if (out.try_emplace(entry.key, values).first->second != values)
-            return base::invalid_argument(where + " is set twice");
+        out[entry.key] = std::move(values);
     }
     return out;
 }
@@ -157,21 +196,15 @@ base::Result<Spec> read_overrides(const std::string& directory) {
     return out;
 }
 
-void warn_of_unused_files(const std::string& path, const Spec& spec) {
-    // A YAML block keeps neither the kind of its line ends nor their number at its end.
-    const auto lines = [](std::string text) {
-        std::erase(text, '\r');
-        return text.erase(text.find_last_not_of('\n') + 1);
-    };
-    for (const auto& [key, values] : spec) {
-        if (!key.starts_with(kSpecFiles)) continue;
-        const auto beside = fs::path(path).replace_filename(key.substr(kSpecFiles.size()));
-        if (std::error_code ec; !fs::is_regular_file(beside, ec)) continue;
-        if (const auto text = base::read_file(beside); text && lines(*text) != lines(values[0]))
-            say("warning: {} is not used, because {} has another text under {}. To use the file, "
-                "delete that entry. If the entry is right, delete the file",
-                beside.string(), path, key);
+base::Status check_spec_files(const Spec& spec) {
+    for (const auto& [key, values] : files_of(spec)) {
+        const std::string text = comma_separated(values);
+        if (is_manifest(spec, key))
+            TRY_VOID(api::read_yaml_documents(text, key));
+        else if (is_yaml_file(text))
+            TRY_VOID(api::read_yaml_file(text, key, {.keeps_text = true}));
     }
+    return {};
 }
 
 base::Result<Spec> read_spec(const std::string& path) {
@@ -180,6 +213,8 @@ base::Result<Spec> read_spec(const std::string& path) {
 }
 
 base::Result<Spec> read_spec(const std::string& path, const std::string& text) {
+    // parse_spec() would repair invalid YAML by removing comments, also from the text of files.
+    TRY_VOID(api::read_yaml_file(text, path, {.keeps_text = true, .allows_equal_repeats = true}));
     TRY(Spec spec, parse_spec(text, path));
     // As a failed `coxctl config get >FILE` leaves it.
     if (text.find_first_not_of(" \r\n") == text.npos)
@@ -193,7 +228,10 @@ base::Result<Spec> read_spec(const std::string& path, const std::string& text) {
     }
     std::size_t bytes = 0;
     for (const auto& [key, values] : spec) {
-        if (key.starts_with(kSpecFiles)) TRY_VOID(check_file_entry(key, values));
+        if (key.starts_with(kSpecFiles)) {
+            TRY_VOID(check_file_entry(key, values));
+            TRY_VOID(check_file_beside(path, key, values[0]));
+        }
         if (is_per_host(key))
             return base::invalid_argument(
                 path + ": " + key + " differs between nodes; set it in each node's config.yaml");
@@ -205,6 +243,7 @@ base::Result<Spec> read_spec(const std::string& path, const std::string& text) {
     if (bytes > kMaxSpecBytes)
         return base::invalid_argument(path + " and its files exceed 256 KiB");
     TRY_VOID(check_settings_text(text, path));
+    TRY_VOID(check_spec_files(spec));
     return spec;
 }
 

@@ -10,13 +10,13 @@
 #include <string>
 #include <vector>
 
+#include "api/codec/yaml_file.h"
 #include "api/release.h"
 #include "base/result.h"
 
 namespace tools {
 
-// Where a host directory has the files of specifications.
-inline constexpr const char* kInstalledFiles = "/spec-files/";
+using api::kInstalledFiles;
 
 inline constexpr std::string_view kSpecFiles = "$FILES/";
 
@@ -32,12 +32,12 @@ std::vector<std::string> spec_lines(const Spec& spec);
 std::string spec_text(const Spec& spec);
 
 // Reads an operator's file. A $FILES/NAME that it uses but does not define comes from the file NAME
-// beside it. InvalidArgument for unknown or per-host keys, bad values or file names, and more than
-// 256 KiB.
+// beside it. InvalidArgument for unknown, repeated or per-host keys, bad values or file names, more
+// than 256 KiB, and a file beside it that differs from the one that it defines. Blocking.
 base::Result<Spec> read_spec(const std::string& path);
 base::Result<Spec> read_spec(const std::string& path, const std::string& text);
-// Prints a warning for each file beside `path` that `spec` hides with a different text of its own.
-void warn_of_unused_files(const std::string& path, const Spec& spec);
+// InvalidArgument if a YAML file of `spec` has a key or a document that a node would ignore.
+base::Status check_spec_files(const Spec& spec);
 
 // In the host directory. Its settings take precedence over config.yaml, and no rollout changes
 // them.

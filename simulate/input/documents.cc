@@ -7,11 +7,12 @@
 #include <boost/locale/encoding_utf.hpp>
 
 #include "api/codec/json.h"
-#include "api/codec/yaml.h"
-#include "simulate/input/field.h"
+#include "api/codec/yaml_file.h"
 
 namespace simulate {
 namespace {
+
+namespace json = boost::json;
 
 constexpr const char* kBlanks = " \t\r\n";
 
@@ -84,13 +85,9 @@ base::Result<std::vector<json::value>> parse_documents(std::string text, const s
     if (as_json) return values;
     // In support bundles, this mark of a redacted value would read as an alias.
     boost::replace_all(text, "***HIDDEN***", "HIDDEN");
-    auto documents = api::parse_yaml_documents(text);
-    if (!documents) return values.empty() ? documents.error().with_context(file) : as_json.error();
-    if (const auto line = line_of_repeated_kind(text))
-        return base::invalid_argument(
-            fmt::format("{}:{}: a second kind in one document; put a line with --- between objects",
-                        file, *line));
-    return documents;
+    // Charts often repeat a label.
+    auto documents = api::read_yaml_documents(text, file, {.allows_equal_repeats = true});
+    return documents || values.empty() ? std::move(documents) : as_json.error();
 }
 
 }  // namespace simulate

@@ -2,110 +2,37 @@
 
 #include <fmt/ranges.h>
 #include <re2/re2.h>
-#include <yaml.h>
 
 #include <algorithm>
 #include <filesystem>
 #include <utility>
 
-#include "api/codec/yaml.h"
+#include "api/codec/json.h"
+#include "api/codec/yaml_file.h"
 #include "base/duration.h"
 #include "base/file.h"
 
 namespace simulate {
-namespace {
-
-using Lines = std::map<std::string, std::size_t>;
-
-// The events of a text that has been parsed before, which bounds its depth.
-struct YamlParser : yaml_parser_t {
-    explicit YamlParser(std::string_view text) {
-        CHECK(yaml_parser_initialize(this) == 1);
-        yaml_parser_set_input_string(this, reinterpret_cast<const unsigned char*>(text.data()),
-                                     text.size());
-    }
-    ~YamlParser() { yaml_parser_delete(this); }
-    YamlParser(const YamlParser&) = delete;
-    YamlParser& operator=(const YamlParser&) = delete;
-};
-
-// Consumes the contents of the map or list at `path`, and records where each entry begins.
-void record_lines(yaml_parser_t* parser, bool is_map, const std::string& path, Lines* lines) {
-    std::string entry;
-    yaml_event_t event;
-    for (int index = 0; yaml_parser_parse(parser, &event) == 1; ++index) {
-        const yaml_event_type_t type = event.type;
-        if (!is_map)
-            entry = fmt::format("{}[{}]", path, index);
-        else if (index % 2 == 0 && type == YAML_SCALAR_EVENT)
-            entry = path + "." + reinterpret_cast<const char*>(event.data.scalar.value);
-        lines->emplace(entry, event.start_mark.line + 1);
-        yaml_event_delete(&event);
-        if (type == YAML_MAPPING_START_EVENT || type == YAML_SEQUENCE_START_EVENT)
-            record_lines(parser, type == YAML_MAPPING_START_EVENT, entry, lines);
-        if (type == YAML_MAPPING_END_EVENT || type == YAML_SEQUENCE_END_EVENT ||
-            type == YAML_NO_EVENT)
-            return;
-    }
-}
-
-Lines lines_of(std::string_view text) {
-    YamlParser parser(text);
-    Lines out;
-    record_lines(&parser, true, "", &out);
-    return out;
-}
-
-}  // namespace
-
-std::optional<std::size_t> line_of_repeated_kind(std::string_view text) {
-    YamlParser parser(text);
-    int depth = 0;
-    int kinds = 0;
-    bool is_key = true;
-    for (yaml_event_t event;
-         yaml_parser_parse(&parser, &event) == 1 && event.type != YAML_NO_EVENT;) {
-        const yaml_event_type_t type = event.type;
-        const std::size_t line = event.start_mark.line + 1;
-        if (depth == 1 && std::exchange(is_key, !is_key) && type == YAML_SCALAR_EVENT &&
-            std::string_view(reinterpret_cast<const char*>(event.data.scalar.value)) == "kind")
-            ++kinds;
-        yaml_event_delete(&event);
-        if (kinds > 1) return line;
-        if (type == YAML_MAPPING_START_EVENT || type == YAML_SEQUENCE_START_EVENT) ++depth;
-        if (type == YAML_MAPPING_END_EVENT || type == YAML_SEQUENCE_END_EVENT) --depth;
-        if (depth > 0) continue;
-        kinds = 0;
-        is_key = true;
-    }
-    return std::nullopt;
-}
 
 struct Field::File {
     std::string name;
-    json::value root;
-    Lines lines;
+    api::YamlDocument yaml;
     base::Status status;
 };
 
 base::Result<Field> Field::read(const std::string& file) {
     TRY(const std::string text, base::read_file(file));
-    const auto documents = api::parse_yaml_documents(text);
-    if (!documents) return documents.error().with_context(file);
-    if (documents->size() != 1)
-        return base::invalid_argument(file + ": must contain exactly one YAML document");
-    api::JsonProblems duplicates;
-    TRY_VOID(api::parse_yaml(text, &duplicates));
-    if (!duplicates.empty()) return base::invalid_argument(file + ": " + duplicates.front());
-    Field out = of(documents->front(), file);
-    out.file_->lines = lines_of(text);
+    TRY(api::YamlDocument yaml, api::read_yaml_file(text, file));
+    if (yaml.root.is_null()) return base::invalid_argument(file + " is empty");
+    Field out = of(std::move(yaml.root), file);
+    out.file_->yaml.lines = std::move(yaml.lines);
     return out;
 }
 
 Field Field::of(json::value root, const std::string& name) {
     Field out;
-    out.file_ = std::make_shared<File>(File{name, std::move(root)});
-    out.value_ = &out.file_->root;
+    out.file_ = std::make_shared<File>(File{name, {std::move(root)}});
+    out.value_ = &out.file_->yaml.root;
     return out;
 }
 
@@ -119,7 +46,8 @@ const json::value& Field::value() const {
 }
 
 std::string Field::origin() const {
-    return fmt::format("{}:{}{}", file_->name, line_, path_.empty() ? "" : ": " + path_.substr(1));
+    return fmt::format("{}:{}{}", file_->name, file_->yaml.line_of(path_),
+                       path_.empty() ? "" : ": " + path_.substr(1));
 }
 
 void Field::fail(std::string_view message) const {
@@ -131,8 +59,6 @@ Field Field::child(const json::value* value, const std::string& suffix) const {
     Field out = *this;
     out.value_ = value;
     out.path_ += suffix;
-    if (const auto it = file_->lines.find(out.path_); it != file_->lines.end())
-        out.line_ = it->second;
     return out;
 }
 

@@ -63,12 +63,7 @@ class Field {
     std::shared_ptr<File> file_;
     const json::value* value_ = nullptr;
     std::string path_;  // ".steps[0].at"
-    std::size_t line_ = 1;
 };
-
-// Where a document of this valid YAML has the top-level key "kind" for the second time. That comes
-// of joining files without a separator, and the last object would hide the others.
-std::optional<std::size_t> line_of_repeated_kind(std::string_view text);
 
 // A duration of at most a year, which may begin with days: "2d12h". InvalidArgument names `what`.
 base::Result<base::Millis> parse_scenario_time(const char* what, const std::string& text);

@@ -4,7 +4,7 @@
 
 #include <algorithm>
 
-#include "api/codec/yaml.h"
+#include "api/codec/yaml_file.h"
 #include "base/file.h"
 #include "base/program.h"
 #include "simulate/input/input.h"
@@ -67,10 +67,9 @@ std::optional<fs::path> find_kustomization(const fs::path& path) {
 
 base::Result<std::vector<ManifestText>> render_kustomization(const fs::path& file) {
     TRY(const std::string text, base::read_file(file));
-    const auto kustomization = api::parse_yaml(text);
-    if (!kustomization) return kustomization.error().with_context(file.string());
+    TRY(const auto kustomization, api::read_yaml_file(text, file.string()));
     std::vector<ManifestText> out;
-    for (const fs::path& listed : listed_files(*kustomization, file.parent_path())) {
+    for (const fs::path& listed : listed_files(kustomization.root, file.parent_path())) {
         TRY(std::string manifests, base::read_file(listed));
         out.push_back({listed, std::move(manifests)});
     }

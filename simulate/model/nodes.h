@@ -1,6 +1,7 @@
 #pragma once
 // The pools and roles of nodes, and what a new node has in common with existing ones. Pure.
 
+#include "api/selector.h"
 #include "simulate/model/mirror.h"
 
 namespace simulate {

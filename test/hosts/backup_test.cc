@@ -40,6 +40,7 @@ TEST(S3, KeysAndCredentialsLoadAsPeopleSaveThem) {
     const auto directory = *make_temporary_directory();
     for (const char* text :
          {"\xEF\xBB\xBF[default]\r\nAWS_ACCESS_KEY_ID=a\r\nAWS_SECRET_ACCESS_KEY=b#=\r\n",
+          "[default]\raws_access_key_id =\u00A0a\r\u00A0aws_secret_access_key=b#=\r",
           "[default]\naws_access_key_id: 'a' # x\naws_secret_access_key = b#=  ; y\n"}) {
         ASSERT_TRUE(base::write_file_atomic(*directory + "/file", text));
         const S3Credentials read = *read_s3_credentials(*directory + "/file");

@@ -50,7 +50,7 @@ TEST(ConfigReader, EachErrorNamesTheFileTheLineAndTheKey) {
         {"name:", "name has no value"},
         {"event_ttl: 1h", "unknown key \"event_ttl\"; did you mean event-ttl?"},
         {"no-name: true", "unknown key \"no-name\"; coxswain server --help lists the flags"},
-        {"log-level: info", "log-level has a different value on line 1; remove one of the two"},
+        {"log-level: info", "the key \"log-level\" is repeated; merge or remove one of the two"},
     };
     for (const auto& [line, message] : cases)
         EXPECT_EQ(error_in(std::string("log-level: warn\n") + line),
@@ -230,7 +230,7 @@ TEST(WorkerConfig, ErrorsNameTheLineAndTheKey) {
     };
     EXPECT_EQ(error("servers: ['a:1, b:1']"),
               "f:2: servers: expected one HOST:PORT, not \"a:1, b:1\"");
-    EXPECT_THAT(error("servers: [a:1]\nservers: [b:1]"), HasSubstr("f:3: servers has a different"));
+    EXPECT_THAT(error("servers: [a:1]\nservers: [b:1]"), HasSubstr("f:3: the key \"servers\" is"));
     EXPECT_THAT(error("server: a:1"), HasSubstr("f:2: unknown key \"server\"; the keys are name,"));
 }
 

@@ -28,8 +28,8 @@ TEST(Settings, ReadsListsAndAliases) {
     EXPECT_EQ(settings->list("d"), Texts({"e"}));
 }
 
-TEST(Settings, KeepsRepeatedKeysWithTheirLines) {
-    const auto settings = parse_settings("# caf\xE9\r\n\t\ra:\t1\r\n\t# indented\na: 2", "f");
+TEST(Settings, KeepsTheLinesOfKeys) {
+    const auto settings = parse_settings("# caf\xE9\r\n\t\ra:\t1\r\n\t# indented\nb: 2\na: 1", "f");
     ASSERT_TRUE(settings) << settings.error().message;
     ASSERT_EQ(settings->entries.size(), 2U);
     EXPECT_EQ(settings->entries[0].line, 3);
@@ -37,7 +37,7 @@ TEST(Settings, KeepsRepeatedKeysWithTheirLines) {
     EXPECT_EQ(settings->text("a"), "1");
 }
 
-TEST(Settings, ToleratesWhatEarlierReleasesAccepted) {
+TEST(Settings, ToleratesWhatAHostDirectoryMayHold) {
     const auto settings = parse_settings(
         "\xEF\xBB\xBF# f\xFCr\nkeep: 7 # f\xFCr\nquoted: 'it''s # not' # \xFC\nlist:\n-\ta\n- \tb\n"
         "flow: [c,\n\t]\n",
@@ -70,7 +70,7 @@ TEST(Settings, ReadsUtf16) {
 }
 
 TEST(Settings, MarksNullAndNestedValues) {
-    const auto settings = parse_settings("a:\nb: &b [*b, {c: d}, ~]\n", "f");
+    const auto settings = parse_settings("a:\nb: [[b], {c: d}, ~]\n", "f");
     ASSERT_TRUE(settings);
     EXPECT_TRUE(settings->entries.at(0).is_null);
     EXPECT_EQ(settings->entries.at(1).values.size(), 3U);

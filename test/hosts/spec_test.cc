@@ -1,9 +1,12 @@
 #include "hosts/settings/spec.h"
 
+#include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
 #include "base/file.h"
 #include "hosts/node/systemd_unit.h"
+#include "hosts/objects/registries.h"
+#include "hosts/settings/config_reader.h"
 #include "hosts/settings/trial.h"
 #include "hosts/system/temporary_directory.h"
 
@@ -65,6 +68,60 @@ TEST(Spec, BadFilesAreRejected) {
         ASSERT_TRUE(base::write_file_atomic(*directory + "/spec", text));
         EXPECT_FALSE(read_spec(*directory + "/spec")) << text;
     }
+}
+
+// The error for a specification with the file `f` beside it, or "".
+std::string error_beside(const std::string& spec, const std::string& file) {
+    const auto directory = *make_temporary_directory();
+    EXPECT_TRUE(base::write_file_atomic(*directory + "/f", file));
+    const auto read = read_spec(*directory + "/spec", spec);
+    return read ? "" : read.error().message;
+}
+
+TEST(Spec, ItsFilesLoseNoKeyAndNoDocument) {
+    using testing::StartsWith;
+    for (const std::string key : {"registries", "audit-policy-file", "manifests"}) {
+        const std::string spec = key + ": $FILES/f";
+        EXPECT_THAT(error_beside(spec, "a:\n  b: 1\n  b: 2"),
+                    StartsWith("$FILES/f:3: the key \"b\" is repeated"));
+        EXPECT_THAT(error_beside(spec, "a: 1\n---\nb: 2"),
+                    StartsWith(key == "manifests" ? "" : "$FILES/f:3: a second YAML document"));
+    }
+    EXPECT_EQ(error_beside("manifests: $FILES/f", "a: 1\n---\nb: 2"), "");
+    EXPECT_THAT(error_beside("registries: $FILES/f", "password: !secret"),
+                StartsWith("$FILES/f:1: put a value that begins with ! in quotes"));
+    EXPECT_THAT(error_beside("snapshot-schedule: */5 * * * *", ""),
+                testing::EndsWith("put a value that begins with * in quotes"));
+}
+
+TEST(Spec, ACommentNamesNoFile) {
+    EXPECT_EQ(error_beside("registries: $FILES/f", "a: 1 # $FILES/x\n# b: $FILES/y"), "");
+    EXPECT_EQ(error_beside("token-auth-file: $FILES/f", "# See $FILES/x.\nt,ann,1"), "");
+    EXPECT_THAT(error_beside("registries: $FILES/f", "a: '# $FILES/x'"), testing::HasSubstr("/x"));
+}
+
+TEST(Spec, AnEditedFileBesideItMustNotBeHidden) {
+    const std::string spec = "token-auth-file: $FILES/f\n$FILES/f: |\n  a,ann,1\n  b,bob,2\n";
+    EXPECT_EQ(error_beside(spec, "a,ann,1\r\nb,bob,2"), "");
+    EXPECT_THAT(error_beside(spec, "a,ann,1\n"), testing::HasSubstr("/f would not be applied"));
+}
+
+TEST(Spec, StoredRegistriesAreReadWhateverTheyRepeat) {
+    const auto directory = *make_temporary_directory();
+    const auto registries_of = [&](const std::string& text) {
+        const Spec spec{{"registries", {"$FILES/r"}}, {"$FILES/r", {text}}};
+        EXPECT_TRUE(install_spec_files(spec, *directory));
+        Config config = config_of(resolve_spec(spec, {*directory, ""})).value();
+        config.host_dir = *directory;
+        return read_registries(config);
+    };
+    const auto read =
+        registries_of("configs: {}\nconfigs:\n  a: {auth: {username: no, password: 0123}}\n---\n[");
+    ASSERT_TRUE(read) << read.error().message;
+    EXPECT_EQ(read->hosts.at("a").username + read->hosts.at("a").password, "no0123");
+    EXPECT_EQ(
+        registries_of("configs:\n  a.b:\n    tls: {insecure_skip_verify: ''}").error().message,
+        "registries: r:3: configs.a.b.tls.insecure_skip_verify: expected true or false, not \"\"");
 }
 
 TEST(Spec, ASettingCannotWidenTheSandbox) {

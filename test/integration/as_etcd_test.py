@@ -207,6 +207,8 @@ def a_configuration_file_means_the_same_as_to_etcd() -> None:
     fails(["./etcd", "--name=file4"], "file4.etcd/member is not a newly restored etcd directory")
     for text, message in {
         "[a]": "expected keys",
+        "name: a\nname: b": 'bad.yaml:2: the key "name" is repeated',
+        "name: a\n---\nclient-cert-auth: true": "bad.yaml:3: a second YAML document",
         "name: {a: b}": "name: expected a value",
         "discovery: https://a.test": "Discovery is not supported",
         "client-transport-security: {allowed-cn: [a]}": "client-transport-security.allowed-cn",

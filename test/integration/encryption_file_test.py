@@ -162,11 +162,11 @@ def a_file_that_drops_a_key_in_use_waits_for_the_rewrite():
 def settings_without_effect_are_reported_and_the_legacy_kind_is_read():
     reloads, text = a.log().count("reloaded"), a.file.read_text()
     rules = [{"resources": ["secrets", "configmap", "deployments.app", "a.example.com"], "providers": [aes("k2")]}]
-    a.file.write_text(
-        json.dumps({"apiVersion": "v1", "kind": "EncryptionConfig", "resources": rules}) + "\n---\n" + text
-    )
+    legacy = json.dumps({"apiVersion": "v1", "kind": "EncryptionConfig", "resources": rules})
+    a.file.write_text(legacy + "\n---\n" + text)
+    eventually("the rejection", lambda: "a.yaml:3: a second YAML document" in a.log())
+    a.file.write_text(legacy)
     eventually("the reload", lambda: a.log().count("reloaded") > reloads)
-    contains(a.log(), "a.yaml: only the first YAML document is read")
     equal(re.findall(r'"(\S+)" encrypts nothing', a.log()), ["configmap", "deployments.app"])
 
 

@@ -100,7 +100,7 @@ def init_rejects_bad_names_and_quotes_its_output():
 def a_bad_edit_stops_no_member_and_an_earlier_releases_file_still_starts():
     config, pid = host / "config.yaml", (host / "state/pid").read_text()
     config.write_text(config.read_text() + "snapshot-schedule: 1h\n")
-    rejected("snapshot-schedule has a different value on line", "restart")
+    rejected('the key "snapshot-schedule" is repeated', "restart")
     equal((host / "state/pid").read_text(), pid)
     (host / "kubelet-client.pem").unlink()  # as in a directory of an earlier release
     contains(coxctl("restart", errors=True), 'commented out "snapshot-schedule: 1h"')
@@ -191,7 +191,7 @@ def the_config_file_drops_nothing_silently():
     """The last line makes a file that was read completely fail on its value."""
     last = "etcd-compaction-interval: never"
     cases = {
-        "anonymous-auth: true\nanonymous-auth: false\n": ":2: anonymous-auth has a different value on line 1",
+        "anonymous-auth: true\nanonymous-auth: false\n": ':2: the key "anonymous-auth" is repeated',
         "name: a\n---\nanonymous-auth: false\n": "config.yaml:3: a second YAML document",
         "enable-admission-plugins:\n- name: X\n": ":1: enable-admission-plugins takes a list of plain values",
         "name: [a, b]\n": "config.yaml:1: name takes exactly one value",

@@ -156,7 +156,9 @@ base::Status check_settings(const std::vector<std::string>& settings) {
         if (!seen.insert(key).second)
             return base::invalid_argument("--set specifies " + key + " twice");
     }
-    return check_settings_text(fmt::to_string(fmt::join(settings, "\n")), "--set");
+    TRY_VOID(check_settings_text(fmt::to_string(fmt::join(settings, "\n")), "--set"));
+    TRY(const Spec spec, spec_from_lines(settings));
+    return check_spec_files(spec);
 }
 
 base::Result<hosts::Keyring> first_keyring(const MasterHost& host) {
@@ -246,7 +248,6 @@ base::Status complete_settings() {
     if (!flags.vip.empty()) flags.settings.push_back(spec_lines({{"vip", {flags.vip}}}).front());
     if (!flags.spec.empty()) {
         TRY(const Spec spec, read_spec(flags.spec));
-        warn_of_unused_files(flags.spec, spec);
         std::ranges::copy(spec_lines(spec), std::back_inserter(flags.settings));
     }
     TRY_VOID(check_settings(flags.settings));

@@ -4,6 +4,7 @@
 #include <map>
 #include <vector>
 
+#include "api/codec/yaml_file.h"
 #include "apiserver/admission/node_ports.h"
 #include "apiserver/config/config_file.h"
 #include "base/blocking.h"
@@ -164,7 +165,7 @@ struct RunningControlRole final : ControlRole {
         TRY(const std::string text, base::read_file(config.election.scheduler_config));
         auto read = scheduler::read_configuration(text);
         if (!read) return read.error().with_context(config.election.scheduler_config);
-        apiserver::warn_of_extra_documents(config.election.scheduler_config, text);
+        TRY_VOID(api::read_yaml_file(text, config.election.scheduler_config));
         return read;
     }
 

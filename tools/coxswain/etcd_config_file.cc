@@ -6,9 +6,10 @@
 #include <utility>
 #include <vector>
 
-#include "api/codec/yaml.h"
+#include "api/codec/yaml_file.h"
 #include "base/file.h"
 #include "hosts/system/aliases.h"
+#include "hosts/system/errors.h"
 #include "hosts/upstream_flags/table.h"
 #include "tools/coxswain/etcd_program.h"
 
@@ -67,9 +68,7 @@ std::string tls_flag(bool is_peer, const std::string& key) {
 struct EtcdFileReader {
     std::vector<std::string> arguments;
     std::vector<std::string> unknown_keys;
-    base::Status read(const std::string& path) {
-        TRY(const std::string text, base::read_file(path));
-        TRY(const json::value settings, api::parse_yaml(text));
+    base::Status read(const json::value& settings) {
         if (settings.is_null()) return {};
         if (!settings.is_object()) return base::invalid_argument("expected keys with values");
         for (const auto& [name, value] : settings.get_object()) {
@@ -121,7 +120,9 @@ base::Result<upstream::ProgramArguments> translate_etcd(upstream::Invocation inv
     if (path.empty() || (given && (given->wants_help || given->wants_version))) return given;
     const std::string origin = "--config-file " + path;
     EtcdFileReader reader;
-    if (const auto read = reader.read(path); !read) return read.error().with_context(origin);
+    TRY(const std::string text, in_context(base::read_file(path), origin));
+    TRY(const api::YamlDocument file, api::read_yaml_file(text, origin));
+    TRY_VOID(in_context(reader.read(file.root), origin));
     invocation.arguments = std::move(reader.arguments);
     invocation.getenv = [](const char*) -> const char* { return nullptr; };
     auto out = translate_program(invocation);

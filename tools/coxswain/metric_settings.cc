@@ -1,6 +1,6 @@
 #include <algorithm>
 
-#include "api/codec/yaml.h"
+#include "api/codec/yaml_file.h"
 #include "base/file.h"
 #include "hosts/upstream_flags/table.h"
 #include "tools/coxswain/config.h"
@@ -27,7 +27,8 @@ base::Status allow_label_values(std::string_view rule, base::MetricFilter* filte
 
 base::Status read_label_manifest(const std::string& path, base::MetricFilter* filter) {
     TRY(const std::string text, base::read_file(path));
-    TRY(const auto rules, api::parse_yaml(text));
+    TRY(const auto file, api::read_yaml_file(text, path));
+    const boost::json::value& rules = file.root;
     if (!rules.is_object()) return base::invalid_argument("expected a mapping");
     for (const auto& [key, values] : rules.get_object()) {
         if (!values.is_string())

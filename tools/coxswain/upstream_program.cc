@@ -8,7 +8,7 @@
 #include <filesystem>
 #include <thread>
 
-#include "api/codec/yaml.h"
+#include "api/codec/yaml_file.h"
 #include "api/scheme.h"
 #include "base/file.h"
 #include "base/log.h"
@@ -100,7 +100,8 @@ base::Status complete_kube_scheduler(Config* c) {
     const std::string& file = c->election.scheduler_config;
     if (file.empty()) return {};
     TRY(const std::string text, base::read_file(file));
-    TRY(const auto settings, in_context(api::parse_yaml(text), file));
+    TRY(const auto yaml, api::read_yaml_file(text, file));
+    const json::value& settings = yaml.root;
     const auto read = [&](std::string_view pointer, std::string* out) {
         if (std::string value = string_at(settings, pointer); !value.empty()) *out = value;
     };
