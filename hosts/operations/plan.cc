@@ -117,6 +117,47 @@ base::Status check_encryption_plan(const RolloutPlan& plan) {
     return {};
 }
 
+// A file replaces the whole specification, so its author must have seen what that holds.
+void add_overwrite_hazard(const PlanInput& in, RolloutPlan* plan) {
+    const StoredSpec& stored = in.stored;
+    const Spec& to = plan->record.to;
+    if (to == plan->from) return;
+    if (in.base_version != 0) {
+        if (in.base_version != stored.version && in.wanted.source != stored.source)
+            plan->hazards.push_back(fmt::format(
+                "The file is based on version {} of the specification, and would overwrite version "
+                "{} from {:?}. Repeat your edit on the output of coxctl config get.",
+                in.base_version, stored.version, stored.source));
+        return;
+    }
+    std::vector<std::string> removed;
+    for (const auto& [key, values] : plan->from)
+        if (!to.contains(key) && !key.starts_with(kSpecFiles)) removed.push_back(key);
+    if (!removed.empty() && (stored.rollout.id.empty() || stored.rollout.to != to))
+        plan->hazards.push_back(fmt::format(
+            "The file would remove {}. Make your edit on the output of coxctl config get, and keep "
+            "its first line.",
+            fmt::join(removed, ", ")));
+}
+
+// For each new value that no node would run with.
+base::Status add_override_hazards(RolloutPlan* plan) {
+    for (const std::string& key : differing_keys(plan->from, plan->record.to)) {
+        bool is_hidden = plan->record.to.contains(key) && plan->absent.empty();
+        for (const auto& [name, one] : plan->nodes) {
+            TRY(Spec effective, parse_spec(one.after, name));
+            if (one.overrides.contains(key)) copy_setting(one.overrides, key, &effective);
+            is_hidden = is_hidden && !agree_on(effective, one.specified, key);
+        }
+        if (is_hidden && !plan->nodes.empty())
+            plan->hazards.push_back(fmt::format(
+                "{}: the new value would not be applied, because every node overrides it. Remove "
+                "it from their overrides.yaml or config.yaml.",
+                key));
+    }
+    return {};
+}
+
 // Any file may hold secrets, unless only these settings name it.
 bool is_public_file(const Spec& spec, const std::string& file) {
     bool is_named = false;
@@ -159,12 +200,7 @@ base::Result<RolloutPlan> plan_rollout(const PlanInput& in) {
     // Those of a recorded rollout were accepted when it began.
     if (stored.rollout.id.empty() || stored.rollout.to != to)
         plan.hazards = setting_hazards(plan.from, to, in.database_bytes);
-    if (in.base_version != 0 && in.base_version != stored.version && to != plan.from &&
-        in.wanted.source != stored.source)
-        plan.hazards.push_back(fmt::format(
-            "The file is based on version {} of the specification, and would overwrite version {} "
-            "from {:?}. Repeat your edit on the output of coxctl config get.",
-            in.base_version, stored.version, stored.source));
+    add_overwrite_hazard(in, &plan);
     for (const auto& [name, node] : in.nodes) {
         auto one = plan_node(in, plan.record, node);
         if (!one) return one.error().with_context(name);
@@ -176,6 +212,7 @@ base::Result<RolloutPlan> plan_rollout(const PlanInput& in) {
                             "missed, and so may {}. Start all members first.",
                             name, fmt::join(in.absent, ", ")));
     }
+    if (stored.rollout.id.empty() || stored.rollout.to != to) TRY_VOID(add_override_hazards(&plan));
     TRY_VOID(check_encryption_plan(plan));
     if (!in.wanted.command.empty()) TRY_VOID(check_node_releases(in, &plan));
     return plan;

@@ -84,6 +84,10 @@ class Host:
         equal(any(line in text for text in process.stdout or ()), True, line)
         return process
 
+    def version_comment(self) -> str:
+        """The line with which a specification may remove keys from the current one."""
+        return str(self.coxctl("config", "get").splitlines(keepends=True)[0])
+
     def flag(self, name: str) -> str:
         """Its value in the running server."""
         return str(re.findall(rf"^{name}[=: ]+(.*)$", self.kubectl("get", "--raw=/flagz"), re.M)[0])

@@ -248,5 +248,30 @@ TEST(Rollout, AStopIsAHazardOnlyIfAFaultMakesItEndTheQuorum) {
     EXPECT_NE(stop_hazard({{"a"}, {"b"}, {.name = "c", .unreachable = {"b"}}}, "a"), "");
 }
 
+// On one node, which has these overrides.
+std::vector<std::string> hazards_of(const Spec& to, std::int64_t base_version,
+                                    Spec overrides = {}) {
+    PlanInput in{.base_version = base_version};
+    in.stored.spec = {{"snapshot-keep", {"48"}}, {"$FILES/unused", {"x"}}};
+    in.wanted.to = to;
+    const Spec own = resolved(in.stored.spec);
+    in.nodes["a"].files = {spec_text(own), spec_text(own), "", "", {own}, std::move(overrides)};
+    return plan_rollout(in).value().hazards;
+}
+
+TEST(RolloutPlan, OnlyAFileThatHadASettingRemovesIt) {
+    const Spec short_file{{"event-ttl", {"6h"}}};
+    EXPECT_TRUE(
+        hazards_of(short_file, 0).at(0).starts_with("The file would remove snapshot-keep."));
+    EXPECT_TRUE(hazards_of(short_file, 1).empty());
+    EXPECT_TRUE(hazards_of({{"snapshot-keep", {"3"}}}, 0).empty());
+}
+
+TEST(RolloutPlan, ANewValueMustReachANode) {
+    const Spec to{{"snapshot-keep", {"3"}}};
+    EXPECT_EQ(hazards_of(to, 1, {{"snapshot-keep", {"9"}}}).size(), 1U);
+    EXPECT_TRUE(hazards_of(to, 1, to).empty());
+}
+
 }  // namespace
 }  // namespace tools

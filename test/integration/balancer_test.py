@@ -79,7 +79,7 @@ def only_a_balancer_may_send_the_header_and_it_must() -> None:
         ("proxy-protocol-port: " + a.flag("listen-peer").split(":")[-1].strip('"'), "is already used by"),
         ("proxy-protocol-sources: lb1", "lb1 is not an IP address"),
     ):
-        with replaced(SPEC, lines):
+        with replaced(SPEC, a.version_comment() + lines):
             a.fails("config", "apply", SPEC, reason=reason)
 
 
@@ -106,7 +106,7 @@ def the_file_follows_the_membership() -> None:
 
 def the_protocol_is_rolled_out_and_back() -> None:
     for spec, source in (AUDIT, BALANCER), (AUDIT + PROXY, CLIENT):
-        SPEC.write_text(spec)
+        SPEC.write_text(a.version_comment() + spec)
         a.coxctl("config", "apply", SPEC)
         source_becomes(BALANCER)
         sync()

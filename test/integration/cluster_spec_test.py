@@ -71,6 +71,8 @@ def settings_and_files_reach_all_nodes_and_overrides_stay() -> None:
     for node in nodes:
         accepts_token(node)
     equal(b.coxctl("config", "diff"), "Overrides that stay on c:\n  event-ttl: 2h -> 3h\n")
+    (ROOT / "short.yaml").write_text("snapshot-keep: 9")
+    a.fails("config", "apply", ROOT / "short.yaml", reason="would remove cluster-cidr, ")
     before = starts()
     b.coxctl("config", "apply", "--reset-overrides", spec_with(""))
     equal((c.flag("event-ttl"), starts()[:2]), ("2h", before[:2]))

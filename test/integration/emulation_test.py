@@ -275,7 +275,7 @@ def only_coxctl_upgrade_changes_the_version_of_a_cluster():
     before = node.config.read_text()
     file.write_text("emulated-version: 1.36\n")
     node.fails("config", "apply", file, reason="only coxctl upgrade")
-    file.write_text("event-ttl: 2h\n")
+    file.write_text(node.version_comment() + "event-ttl: 2h\n")
     equal("emulated-version" in node.coxctl("config", "apply", "--dry-run", file), False)
     for version, reason in ("1.34", "cannot be lowered"), ("1.37", "to 1.36 first"), ("1.38", "from 1.34 to 1.37"):
         node.fails("upgrade", "--kubernetes", version, reason=reason)

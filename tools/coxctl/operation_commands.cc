@@ -172,7 +172,8 @@ void add_config_commands(CLI::App& app, OperationFlags& given) {
                       "Check the specification on all nodes without changing anything.");
         sub->add_flag("--force", given.rollout.force,
                       "Proceed although the change cuts off clients, invalidates tokens, "
-                      "interrupts the quorum or overwrites another edit.");
+                      "interrupts the quorum, overwrites another edit, or removes settings that "
+                      "the file is not based on.");
         add_timeout_option(sub, &given.rollout.timeout, "Time for each node to become healthy.");
     }
 }

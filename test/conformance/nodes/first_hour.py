@@ -52,6 +52,7 @@ def configure(changes: dict[str, object], *flags: str) -> None:
     """None removes a setting."""
     settings.update(changes)
     spec = write_spec({key: value for key, value in settings.items() if value is not None})
+    spec.write_text(first.version_comment() + spec.read_text())
     first.coxctl("config", "apply", spec, *flags, timeout=300)
 
 

@@ -328,7 +328,7 @@ def a_rolled_back_data_directory_and_a_dedicated_log_disk() -> None:
     a.boot()
     a.create("init")
     a.save_disk()
-    (SHARED / "spec").write_text("event-ttl: 2h\n")
+    (SHARED / "spec").write_text(a.version_comment() + "event-ttl: 2h\n")
     a.coxctl("config", "apply", SHARED / "spec")
     a.revert_disk()
     eventually("the change is back", lambda: "event-ttl: 2h" in a.coxctl("config", "get"))

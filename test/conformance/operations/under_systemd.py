@@ -16,7 +16,8 @@ $FILES/audit.yaml: "{apiVersion: audit.k8s.io/v1, kind: Policy, rules: [{level: 
 
 
 def apply(spec: str) -> tuple[int, str]:
-    return machine.run("cat >/root/spec; coxctl config apply /root/spec", stdin=spec, check=False, timeout=200)
+    script = "{ coxctl config get | head -1; cat; } >/root/spec; coxctl config apply /root/spec"
+    return machine.run(script, stdin=spec, check=False, timeout=200)
 
 
 def is_healthy() -> None:
