@@ -36,7 +36,7 @@ sources = files(
 sources += files(
   'coxctl/auth_commands.cc', 'coxctl/command_line.cc', 'coxctl/etcdctl_format.cc', 'coxctl/lease_commands.cc', 'coxctl/lock_command.cc',
   'coxctl/output.cc', 'coxctl/responses.cc', 'coxctl/store_connection.cc', 'coxctl/stored_value.cc', 'coxctl/txn_command.cc',
-  'coxctl/watch_command.cc', 'coxctl/doctor_command.cc', 'coxctl/completion.cc', 'coxctl/key_operation.cc', 'coxctl/txn_text.cc')
+  'coxctl/watch_command.cc', 'coxctl/doctor_command.cc', 'coxctl/completion.cc', 'coxctl/deletion_guard.cc', 'coxctl/key_operation.cc', 'coxctl/txn_text.cc')
 coxctl_exe = executable('coxctl', joined ? run_command(join, sources, check: true).stdout().strip().split('\n') : sources,
   install: true, objects: optimized_templates, link_with: [describe_lib, load_lib], override_options: small,
   dependencies: [program_dep, dep_cli, host_commands_dep, scheduler_dep])

@@ -71,6 +71,20 @@ def an_empty_switch_is_an_error() -> None:
     refused([COXSWAIN, "store", "--snapshot-keep=", "--insecure"], 'expected a whole number, not ""')
 
 
+def deleting_a_cluster_needs_force() -> None:
+    cluster = one_member()
+    coxctl = [COXCTL, "--cluster", cluster.dir]
+    refused([*coxctl, "del", "--prefix", ""], "all keys", "--force")
+    refused([*coxctl, "txn", "--else", 'del "" --from-key'], "all keys", "--force")
+    cluster.coxctl("put", "/other/masterleases/192.0.2.1", "")
+    for words in ("/ --prefix", "/registry/pods/ --prefix", "/coxswain/ --prefix", ". z", "/other/pods --prefix"):
+        refused([*coxctl, "del", *words.split()], "running control plane", "--force")
+        refused([*coxctl, "txn", "--then", "del " + words], "running control plane", "--force")
+    for words in ("/registry/pods/default/one", "app/ --prefix", "/app --prefix", "/registry/pods/ --prefix --force"):
+        equal(cluster.coxctl("del", *words.split()), "0\n")
+    contains(cluster.coxctl("txn", "--force", "--then", "del /other --prefix"), '"deleted":1')
+
+
 def a_directory_with_something_in_it_is_left_alone():
     with tempfile.TemporaryDirectory() as directory:
         with open(os.path.join(directory, "precious"), "w") as f:
@@ -232,7 +246,7 @@ def status_is_a_table_on_a_terminal() -> None:
 
 
 main([coxctl_helps_with_slips, slips_have_one_form_and_one_exit_code, each_command_has_a_valid_example, help_fits_the_terminal, members_are_completed,
-      an_empty_switch_is_an_error,
+      an_empty_switch_is_an_error, deleting_a_cluster_needs_force,
       bad_flags_are_named, unknown_keys_of_the_configuration_are_named, a_directory_with_something_in_it_is_left_alone,
       status_is_a_table_on_a_terminal, another_process_with_a_members_old_pid_is_left_alone, every_address_is_a_place_to_listen_and_none_to_be_found_at,
       a_health_port_does_not_take_the_port_of_a_member_that_is_down, help_tells_every_command])

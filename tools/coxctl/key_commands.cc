@@ -9,6 +9,7 @@
 
 #include "base/blocking.h"
 #include "kvstore/proto/rpc.pb.h"
+#include "tools/coxctl/deletion_guard.h"
 #include "tools/coxctl/key_operation.h"
 #include "tools/coxctl/responses.h"
 #include "tools/coxctl/store_client.h"
@@ -21,6 +22,7 @@ namespace {
 
 struct KeyFlags : KeyOperation {
     bool streams = false;
+    bool force = false;
 } key_flags;
 
 void print_range(const pb::RangeResponse& response) {
@@ -79,6 +81,7 @@ base::Status get_keys() {
 
 base::Status delete_keys() {
     const pb::DeleteRangeRequest request = key_flags.delete_request();
+    if (!key_flags.force) TRY_VOID(check_deletion(request));
     TRY(const auto response, call(request));
     json::object out{{"revision", response.header().revision()}, {"deleted", response.deleted()}};
     if (key_flags.prev_kv) out["prev_kvs"] = kvs_json(response.prev_kvs());
@@ -130,6 +133,7 @@ void add_key_commands(CLI::App& app) {
 
     auto* del = etcdctl_command(app, "del", "Delete a key or a range of keys.", delete_keys);
     flags.add_del_options(del);
+    del->add_flag("--force", flags.force, kForceDeletionHelp);
 }
 
 }  // namespace tools

@@ -11,6 +11,7 @@
 #include "base/ascii.h"
 #include "kvstore/proto/rpc.pb.h"
 #include "tools/coxctl/commands.h"
+#include "tools/coxctl/deletion_guard.h"
 #include "tools/coxctl/responses.h"
 #include "tools/coxctl/store_client.h"
 #include "tools/coxctl/txn_text.h"
@@ -31,6 +32,7 @@ struct TxnFlags {
                                   {"--then", "success requests (get, put, del)"},
                                   {"--else", "failure requests (get, put, del)"}}};
     bool is_interactive = false;
+    bool force = false;
 };
 
 // `part` is an index of TxnFlags::parts.
@@ -120,6 +122,9 @@ base::Status run_txn(const TxnFlags& flags) {
         std::ranges::all_of(flags.parts, [](const TxnPart& one) { return one.given.empty(); });
     TRY(const pb::TxnRequest txn,
         reads_input ? transaction_of_input(flags) : transaction_of_flags(flags));
+    for (const auto* operations : {&txn.success(), &txn.failure()})
+        for (const pb::RequestOp& one : *operations)
+            if (!flags.force) TRY_VOID(check_deletion(one.request_delete_range()));
     TRY(const auto response, call(txn));
     const bool as_etcdctl = reads_input || !etcdctl_flags().write_out.empty();
     json::array responses;
@@ -153,6 +158,7 @@ void add_txn_command(CLI::App& app) {
                         "arguments and flags, such as 'put key \"two words\"'.");
     command->add_option(failure.flag, failure.given,
                         "Operation to apply if any comparison fails, in the format of --then.");
+    command->add_flag("--force", flags.force, kForceDeletionHelp);
     command->add_flag("-i,--interactive", flags.is_interactive, "Prompt for each of the lists.")
         ->excludes(comparisons.flag, success.flag, failure.flag);
 }

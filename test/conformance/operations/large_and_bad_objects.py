@@ -22,7 +22,7 @@ def release_all() -> None:
     for finding in a.findings():
         for key in finding["cure"].split("'")[1::2]:
             a.coxctl("del", key)
-    a.coxctl("del", "--prefix", "/coxswain/crashes/")
+    a.coxctl("del", "--force", "--prefix", "/coxswain/crashes/")
     for node in nodes:
         node.coxctl("restart")  # resets the back-off
     a.is_healthy()
