@@ -119,7 +119,8 @@ def a_full_datastore_is_reported_with_its_cure():
 
 def a_temporary_cluster_is_compared_and_removed():
     flags = "get", "--operations", "50", "--clients", "2", "--value-bytes", "1", "--batch", "100"
-    table = run(COXCTL, "bench", *flags, "--versus", cluster.dir, env={"TMPDIR": scratch()}).splitlines()
+    variables = {"TMPDIR": scratch(), "COXCTL_CLUSTER_DIR": cluster.dir, "COXCTL_ENDPOINTS": "127.0.0.1:1"}
+    table = run(COXCTL, "bench", *flags, "--versus", cluster.dir, env=variables).splitlines()
     equal(table[0], "A: the temporary cluster, 3 members, with TLS")
     contains(table[1], status["members"][0]["client"].removeprefix("https://"))
     cells = table[3].replace(",", "").split()

@@ -200,10 +200,6 @@ base::Result<Target> connect_to_target() {
 
 }  // namespace
 
-bool has_named_target() {
-    return !common.cluster.empty() || !common.endpoints.empty() || has_flag("--host-dir");
-}
-
 Target target_of(const Cluster& cluster) {
     Target out{.tls = cluster.admin_tls(), .timeout = call_timeout()};
     for (const auto& member : cluster.members())

@@ -27,8 +27,6 @@ class Cluster;
 // plane, ETCDCTL_ENDPOINTS, and for an etcdctl_command() a listener on 127.0.0.1:2379.
 // InvalidArgument if there is none.
 base::Result<Target> target();
-// Whether one of the first five of those is given.
-bool has_named_target();
 // Whether target() has selected this host's control plane.
 bool targets_host();
 // All members of a local cluster, with its administrator's certificate.

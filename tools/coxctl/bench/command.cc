@@ -194,7 +194,8 @@ base::Status run_bench(Flags flags) {
         datastores.push_back(std::move(versus));
     }
     std::optional<TemporaryCluster> temporary;
-    if (!has_named_target()) {
+    // A variable may have been exported for daily work on a production datastore.
+    if (std::ranges::none_of(std::array{"--cluster", "--endpoints", "--host-dir"}, has_flag)) {
         // A comparison is fair only if both or neither have TLS.
         TRY(temporary,
             start_temporary_cluster(datastores.empty() || datastores[0].results().has_tls));
