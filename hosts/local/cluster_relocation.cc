@@ -129,8 +129,8 @@ base::Status Cluster::copy_to(const std::string& directory) const {
          it.increment(ec)) {
         const fs::path name = it->path().filename();
         const bool is_other_cluster = fs::exists(it->path() / "cluster.yaml", ec);
-        if (is_other_cluster ||
-            (it.depth() == 1 && ((name == "data" && leader) || name == "log" || name == "pid")))
+        if (is_other_cluster || (it.depth() == 1 && ((name == "data" && leader) || name == "log" ||
+                                                     name.string().starts_with("pid"))))
             it.disable_recursion_pending();
         else if (it->is_regular_file(ec) && name != "cluster.yaml")
             files.push_back(it->path());

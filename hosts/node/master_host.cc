@@ -375,7 +375,7 @@ base::Status MasterHost::remove() const {
         for (const auto& file : {unit_file(), drop_in_file(), unit_file() + ".d"})
             fs::remove(file, ec);
     fs::remove(daemon().log(), ec);
-    fs::remove(options_.state + "/pid", ec);
+    daemon().forget();
     fs::remove(files_.path(kJoining), ec);  // discard() keeps it for the next attempt
     return discard(options_.directory, options_.state);
 }

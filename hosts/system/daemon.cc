@@ -2,6 +2,7 @@
 
 #include <absl/cleanup/cleanup.h>
 #include <fcntl.h>
+#include <sys/stat.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -20,6 +21,7 @@ namespace tools {
 namespace {
 
 constexpr base::Millis kStopPatience{15'000};
+constexpr const char* kIdentityFile = "pid.identity";
 
 // The /proc directory of each of the process's threads.
 std::vector<std::filesystem::path> threads_of(int pid) {
@@ -39,7 +41,18 @@ std::string start_time_of(int pid) {
     return fields[kState] == "Z" && threads_of(pid).size() <= 1 ? "" : fields[kStartTime];
 }
 
-// By copying, because another process recognizes a daemon by its log file.
+// Whether the standard output of the process is `log`, or another file beside it.
+bool writes_beside(int pid, const std::filesystem::path& log) {
+    namespace fs = std::filesystem;
+    std::error_code ec;
+    return std::ranges::any_of(threads_of(pid), [&](const fs::path& thread) {
+        const fs::path output = thread / "fd/1";
+        return fs::equivalent(output, log, ec) ||
+               fs::equivalent(fs::read_symlink(output, ec).parent_path(), log.parent_path(), ec);
+    });
+}
+
+// By copying, because the process keeps the file open.
 void rotate_log(const std::string& log) {
     namespace fs = std::filesystem;
     constexpr std::uintmax_t kMaxLogBytes = 10 << 20;
@@ -51,16 +64,29 @@ void rotate_log(const std::string& log) {
 
 }  // namespace
 
+// A number is used again, and so is a start time after a reboot. The directory's inode tells it from
+// a copy, whose files name the original's process.
+std::string Daemon::identity_of(int pid, const std::string& start) const {
+    struct stat directory {};
+    ::stat(directory_.c_str(), &directory);
+    return fmt::format("{} {} {}:{} {}", pid, start, directory.st_dev, directory.st_ino,
+                       base::read_file("/proc/sys/kernel/random/boot_id").value_or("\n"));
+}
+
 int Daemon::pid() const {
     if (!known_start_.empty() && start_time_of(known_pid_) == known_start_) return known_pid_;
-    known_start_.clear();
     known_pid_ = std::atoi(base::read_file(path("pid")).value_or("").c_str());
-    // After a crash the number may be another process's by now: ours writes to our log.
-    std::error_code ec;
-    for (const auto& thread : threads_of(known_pid_))
-        if (std::filesystem::equivalent(thread / "fd/1", log(), ec))
-            known_start_ = start_time_of(known_pid_);
+    known_start_ = start_time_of(known_pid_);
+    const std::string identity = base::read_file(path(kIdentityFile)).value_or("");
+    // A process that was running before an upgrade may have no identity on record.
+    if (identity != identity_of(known_pid_, known_start_) && !writes_beside(known_pid_, log()))
+        known_start_.clear();
     return known_start_.empty() ? 0 : known_pid_;
+}
+
+void Daemon::forget() const {
+    for (const char* file : {"pid", kIdentityFile})
+        ::unlink(path(file).c_str());  // pid() ignores stale ones
 }
 
 base::Status Daemon::launch(base::Program::Options options) const {
@@ -74,6 +100,7 @@ base::Status Daemon::launch(base::Program::Options options) const {
     program->release();
     known_pid_ = program->pid();
     known_start_ = start_time_of(known_pid_);
+    TRY_VOID(base::write_file_atomic(path(kIdentityFile), identity_of(known_pid_, known_start_)));
     return base::write_file_atomic(path("pid"), std::to_string(known_pid_) + "\n");
 }
 
@@ -95,7 +122,7 @@ base::Result<bool> Daemon::stop(int signal) const {
     }
     // Our own child stays a zombie until it is waited for.
     ::waitpid(process, nullptr, WNOHANG);
-    ::unlink(path("pid").c_str());  // pid() ignores a stale one
+    forget();
     return true;
 }
 

@@ -1,8 +1,8 @@
 #pragma once
 // Daemon: a process that outlives the one that starts it. Its directory has its output in `log`.
-// The file `pid` there is only for another process that has to find it: a later command, or a
-// supervisor that has restarted or was upgraded. An object that has started or found the process
-// knows it without either file. Blocking; one thread.
+// The files `pid` and `pid.identity` there are only for another process that has to find it: a
+// later command, or a supervisor that has restarted or was upgraded. An object that has started or
+// found the process knows it without them. Blocking; one thread.
 
 #include <chrono>
 #include <string>
@@ -33,6 +33,8 @@ class Daemon {
     // `signal` to the process, then waits until it is gone; false when it did not run. After
     // SIGTERM's patience SIGKILL follows.
     base::Result<bool> stop(int signal) const;
+    // Deletes the files that name the process.
+    void forget() const;
     // The last lines of its log, for an error message.
     std::string log_tail() const;
 
@@ -40,6 +42,8 @@ class Daemon {
     base::Status launch(base::Program::Options options) const;
 
   private:
+    std::string identity_of(int pid, const std::string& start) const;
+
     std::string name_;
     std::string directory_;
     // The process that was last seen. Its start time tells it from a later one with its number.

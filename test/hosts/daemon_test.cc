@@ -54,6 +54,25 @@ TEST(Daemon, KnowsItsProcessWithoutItsFiles) {
     EXPECT_EQ(own.pid(), 0);
 }
 
+TEST(Daemon, FindsItsProcessWithoutItsLogButNotFromACopy) {
+    namespace fs = std::filesystem;
+    const auto root = make_temporary_directory().value();
+    const Daemon first("test", *root + "/own");
+    fs::create_directory(first.path(""));
+    ASSERT_TRUE(first.start({"sleep", "60"}, SIGKILL));
+    fs::copy(first.path(""), *root + "/copy");
+    EXPECT_EQ(Daemon("test", *root + "/copy").pid(), 0);
+
+    fs::rename(first.log(), first.path("log.1"));
+    fs::rename(first.path("pid.identity"), *root + "/identity");
+    EXPECT_EQ(Daemon("test", *root + "/own").pid(), first.pid());
+
+    fs::rename(*root + "/identity", first.path("pid.identity"));
+    fs::rename(first.path("log.1"), *root + "/archived");
+    fs::rename(*root + "/own", *root + "/moved");
+    EXPECT_TRUE(Daemon("test", *root + "/moved").stop(SIGTERM).value());
+}
+
 TEST(Daemon, IgnoresAPidFileThatNamesAnotherProcess) {
     const auto directory = make_temporary_directory().value();
     const Daemon daemon("test", *directory);

@@ -85,6 +85,14 @@ def deleting_a_cluster_needs_force() -> None:
     contains(cluster.coxctl("txn", "--force", "--then", "del /other --prefix"), '"deleted":1')
 
 
+def a_member_is_found_after_its_log_was_archived() -> None:
+    cluster = one_member()
+    pid = cluster.status()["members"][0]["pid"]
+    os.rename(cluster.dir + "/m1/log", cluster.root + "/archived")
+    equal(cluster.status()["members"][0]["pid"], pid)
+    os.rename(cluster.root + "/archived", cluster.dir + "/m1/log")
+
+
 def a_directory_with_something_in_it_is_left_alone():
     with tempfile.TemporaryDirectory() as directory:
         with open(os.path.join(directory, "precious"), "w") as f:
@@ -246,7 +254,8 @@ def status_is_a_table_on_a_terminal() -> None:
 
 
 main([coxctl_helps_with_slips, slips_have_one_form_and_one_exit_code, each_command_has_a_valid_example, help_fits_the_terminal, members_are_completed,
-      an_empty_switch_is_an_error, deleting_a_cluster_needs_force,
+      an_empty_switch_is_an_error, a_member_is_found_after_its_log_was_archived,
+      deleting_a_cluster_needs_force,
       bad_flags_are_named, unknown_keys_of_the_configuration_are_named, a_directory_with_something_in_it_is_left_alone,
       status_is_a_table_on_a_terminal, another_process_with_a_members_old_pid_is_left_alone, every_address_is_a_place_to_listen_and_none_to_be_found_at,
       a_health_port_does_not_take_the_port_of_a_member_that_is_down, help_tells_every_command])
