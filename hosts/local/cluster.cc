@@ -1,11 +1,13 @@
 #include "hosts/local/cluster.h"
 
 #include <fmt/format.h>
+#include <unistd.h>
 
 #include <algorithm>
 #include <boost/algorithm/string/classification.hpp>
 #include <boost/algorithm/string/split.hpp>
 #include <boost/json.hpp>
+#include <cstring>
 #include <filesystem>
 #include <set>
 #include <thread>
@@ -13,6 +15,7 @@
 #include "api/codec/quote.h"
 #include "api/codec/yaml_file.h"
 #include "api/hollow.h"
+#include "base/ascii.h"
 #include "base/bytes.h"
 #include "base/candidate.h"
 #include "base/counted.h"
@@ -27,6 +30,7 @@
 #include "hosts/local/port_reservation.h"
 #include "hosts/settings/role_serving.h"
 #include "hosts/settings/settings.h"
+#include "hosts/settings/spec.h"
 #include "hosts/system/remove_tree.h"
 #include "kvstore/admin/member_id.h"
 #include "net/tls_files.h"
@@ -384,6 +388,20 @@ base::Result<Cluster> Cluster::open_even_if_moved(const std::string& directory) 
     }
 }
 
+base::Status Cluster::launch(const std::string& what, std::vector<std::string> command) const {
+    constexpr std::string_view kPrefix = "COXSWAIN_";
+    std::map<std::string, std::string> hidden;  // an empty variable counts as unset
+    for (char** entry = environ; *entry != nullptr; ++entry) {
+        const std::string name(*entry, std::strcspn(*entry, "="));
+        if (!name.starts_with(kPrefix)) continue;
+        std::string setting = base::to_lower(name.substr(kPrefix.size()));
+        std::ranges::replace(setting, '_', '-');
+        if (ignores_environment_ || is_per_host(setting) || setting == "snapshot-dir")
+            hidden[name] = "";
+    }
+    return daemon(what).start(std::move(command), orphan_signal_, std::move(hidden));
+}
+
 base::Status Cluster::start(base::Millis timeout) {
     for (const auto& member : members_)
         TRY_VOID(start_member(member));
@@ -395,26 +413,22 @@ base::Status Cluster::start(base::Millis timeout) {
         if (!haproxy)
             return base::not_found(
                 "--haproxy: haproxy is not installed (Debian: apt-get install haproxy)");
-        TRY_VOID(daemon("haproxy").start({*haproxy, "-db", "-f", path("haproxy", "haproxy.cfg")},
-                                         orphan_signal_));
+        TRY_VOID(launch("haproxy", {*haproxy, "-db", "-f", path("haproxy", "haproxy.cfg")}));
     }
     if (options_.haproxy) TRY_VOID(wait_for_path(api(), "/readyz", {"haproxy"}, timeout));
     TRY_VOID(start_candidates(timeout));
     // Running hollow nodes do not replace a deleted Node in time.
     if (daemon("hollow-nodes").pid() != 0) return {};
     if (options_.hollow_nodes != 0)
-        TRY_VOID(daemon("hollow-nodes")
-                     .start({server_program(), "hollow-nodes", "--config",
-                             path("hollow-nodes", "config.yaml")},
-                            orphan_signal_));
+        TRY_VOID(launch("hollow-nodes", {server_program(), "hollow-nodes", "--config",
+                                         path("hollow-nodes", "config.yaml")}));
     return wait_nodes(timeout);
 }
 
 base::Status Cluster::start_member(const ClusterMember& m) {
     if (daemon(m.name).pid() != 0) return {};
     if (options_.separate)
-        return daemon(m.name).start(
-            {server_program(), "store", "--config", path(m.name, "store.yaml")}, orphan_signal_);
+        return launch(m.name, {server_program(), "store", "--config", path(m.name, "store.yaml")});
     const std::string file = path(m.name, "config.yaml");
     std::vector<std::string> command{server_program(), "server", "--config", file};
     // Without this key the directory may be an earlier release's, whose --set repeated keys.
@@ -426,7 +440,7 @@ base::Status Cluster::start_member(const ClusterMember& m) {
     TRY(const std::string config, base::read_file(file));
     if (!has_key(config, "role-isolation")) command.emplace_back("--role-isolation=process");
     TRY_VOID(add_kubelet_client(config, &command));
-    return daemon(m.name).start(std::move(command), orphan_signal_);
+    return launch(m.name, std::move(command));
 }
 
 base::Status Cluster::add_kubelet_client(const std::string& config,

@@ -113,6 +113,9 @@ class Cluster {
 
     // The processes that it starts from now on get `signal` when this process ends.
     void end_with_this_process(int signal) { orphan_signal_ = signal; }
+    // They also get no COXSWAIN_ variable. Otherwise, they get those that say nothing about a
+    // node's identity, addresses or directories.
+    void ignore_environment() { ignores_environment_ = true; }
     // Stops all processes, and returns the names of those that were running.
     base::Result<std::vector<std::string>> stop(int signal) const;
     // Whether any member's process exists.
@@ -164,6 +167,7 @@ class Cluster {
     // Until `server` returns 200 for `path`. It fails at once if one of `daemons` has exited.
     base::Status wait_for_path(const ApiEndpoint& server, const std::string& path,
                                const std::vector<std::string>& daemons, base::Millis timeout) const;
+    base::Status launch(const std::string& what, std::vector<std::string> command) const;
     base::Status choose_ports();
     // "name=URL" of each member.
     std::vector<std::string> initial_cluster() const;
@@ -191,6 +195,7 @@ class Cluster {
     std::uint16_t haproxy_port_ = 0;
     int plain_nodes_ = 0;  // of a new cluster: the hollow nodes without a shape
     int orphan_signal_ = 0;
+    bool ignores_environment_ = false;
     std::vector<std::shared_ptr<PortReservation>> reservations_;
 };
 

@@ -100,7 +100,7 @@ base::Status Cluster::start_process(const ClusterProcess& process) {
             base::read_file(path(member_of(process).name, "config.yaml")));
         TRY_VOID(add_kubelet_client(own + "\n" + shared, &command));
     }
-    return daemon(process.name).start(std::move(command), orphan_signal_);
+    return launch(process.name, std::move(command));
 }
 
 void Cluster::release_abandoned_lease(const ClusterProcess& stopped) const {

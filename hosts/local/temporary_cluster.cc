@@ -40,6 +40,7 @@ base::Result<TemporaryCluster> TemporaryCluster::start(const TemporaryClusterOpt
                         path.parent_path().string(), free, options.needed_mib));
     TRY(Cluster cluster, create_or_clone(options, path));
     cluster.end_with_this_process(SIGKILL);
+    cluster.ignore_environment();
     const base::Status started = cluster.start(options.timeout);
     if (!started && options.keeps_failed) directory->keep();
     TRY_VOID(started);

@@ -25,8 +25,12 @@ class Daemon {
     int pid() const;
     // In a session of its own. An error when the program cannot be started at all.
     // Unless `orphan_signal` is 0, it gets that signal when the calling thread ends.
-    base::Status start(std::vector<std::string> command, int orphan_signal = 0) const {
-        return launch({.command = std::move(command), .orphan_signal = orphan_signal});
+    // `environment` overrides ours.
+    base::Status start(std::vector<std::string> command, int orphan_signal = 0,
+                       std::map<std::string, std::string> environment = {}) const {
+        return launch({.command = std::move(command),
+                       .environment = std::move(environment),
+                       .orphan_signal = orphan_signal});
     }
     // Does nothing unless it runs. With `to_group`, its children get the signal too.
     void send(int signal, bool to_group = false) const;

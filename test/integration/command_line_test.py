@@ -93,6 +93,21 @@ def a_member_is_found_after_its_log_was_archived() -> None:
     os.rename(cluster.root + "/archived", cluster.dir + "/m1/log")
 
 
+def local_clusters_leave_the_host_of_the_environment_alone() -> None:
+    with tempfile.TemporaryDirectory() as root:
+        variables = {"COXSWAIN_HOST_DIR": root + "/host", "COXSWAIN_EVENT_TTL": "7h"}
+        script = 'echo "$COXSWAIN_EVENT_TTL"; curl -s "$(sed -n "s/ *server: //p" "$KUBECONFIG")/flagz"'
+        shown = run(COXCTL, "cluster", "run", "--insecure", "--hollow-nodes=0", "--", "sh", "-c", script, env=variables)
+        equal(shown.split()[0], "7h", "the command keeps its variables")
+        equal(re.findall(r"event-ttl\W+(\w+)", shown), ["1h"])
+        up = ("cluster", "up", "--members=1", "--insecure", "--cluster", root + "/c")
+        try:
+            run(COXCTL, *up, env=variables)
+        finally:
+            run(COXCTL, "cluster", "down", "--cluster", root + "/c")
+        equal(os.listdir(root), ["c"])
+
+
 def a_directory_with_something_in_it_is_left_alone():
     with tempfile.TemporaryDirectory() as directory:
         with open(os.path.join(directory, "precious"), "w") as f:
@@ -254,7 +269,8 @@ def status_is_a_table_on_a_terminal() -> None:
 
 
 main([coxctl_helps_with_slips, slips_have_one_form_and_one_exit_code, each_command_has_a_valid_example, help_fits_the_terminal, members_are_completed,
-      an_empty_switch_is_an_error, a_member_is_found_after_its_log_was_archived,
+      an_empty_switch_is_an_error, local_clusters_leave_the_host_of_the_environment_alone,
+      a_member_is_found_after_its_log_was_archived,
       deleting_a_cluster_needs_force,
       bad_flags_are_named, unknown_keys_of_the_configuration_are_named, a_directory_with_something_in_it_is_left_alone,
       status_is_a_table_on_a_terminal, another_process_with_a_members_old_pid_is_left_alone, every_address_is_a_place_to_listen_and_none_to_be_found_at,
