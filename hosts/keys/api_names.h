@@ -21,4 +21,11 @@ base::Status check_host(std::string_view host);
 // otherwise.
 base::Result<net::Endpoint> parse_api_name(std::string_view name);
 
+// Ends a name of the keyring that certificates have, but that is never the cluster's address.
+inline constexpr std::string_view kCertificateOnly = " (certificate only)";
+// `name` without that ending.
+inline std::string_view plain_api_name(std::string_view name) {
+    return name.substr(0, name.find(kCertificateOnly));
+}
+
 }  // namespace hosts

@@ -88,7 +88,8 @@ net::CertificateSpec master_spec(const Keyring& keyring, const HostIdentity& hos
         add_host(&spec, address);
     // Earlier releases stored names unchecked.
     for (const auto& name : keyring.names)
-        if (const auto endpoint = parse_api_name(name)) add_host(&spec, endpoint->host);
+        if (const auto endpoint = parse_api_name(plain_api_name(name)))
+            add_host(&spec, endpoint->host);
     return spec;
 }
 

@@ -112,9 +112,21 @@ def names_are_validated_and_can_be_removed():
         return run("openssl", "x509", "-in", host / "master.pem", "-noout", "-ext", "subjectAltName")
 
     rejected(r'"api.example\xc2\xa0" is not', "certs", "renew", "--add-name", "api.example\u00a0")
+
+    def address() -> str:
+        return re.findall("server: https://(.*)", (host / "admin.kubeconfig").read_text())[0]
+
+    live, dead = f"localhost:{api}", f"127.0.0.77:{free_port()}"
     coxctl("certs", "renew", "--add-name", "api.example")
-    contains(names(), "api.example")
-    coxctl("certs", "renew", "--remove-name", "api.example")
+    equal((address(), "api.example" in names()), (live, True))
+    # Neither the next name nor a new one becomes the address, because no API server responds there.
+    coxctl("certs", "renew", "--remove-name", "https://" + live)
+    own = address()
+    equal((own.endswith(f":{api}"), own != live, "api.example" in names()), (True, True, True), own)
+    coxctl("certs", "renew", "--add-name", dead)
+    equal((address(), "127.0.0.77" in names()), (own, True))
+    coxctl("certs", "renew", "--add-name", live, "--remove-name", f"api.example,{dead}")
+    equal(address(), live)
     equal("api.example" in names(), False)
     rejected("no such member", "token", "create", "--replace", "a; echo injected")
     rejected("--bind", "haproxy-config", "--bind", "127.0.0.1:1\n# injected")

@@ -208,25 +208,51 @@ base::Status replace_external_cas(const MasterHost& host, hosts::Keyring* keyrin
     return {};
 }
 
+// Whether an API server of this cluster responds there, although it may lack that name so far.
+bool leads_to_api(const MasterHost& host, const std::string& url) {
+    net::ClientTls tls = host.api_tls();
+    for (const char* name : {"kubernetes", ""}) {
+        tls.server_name = name;
+        if (http_call(url + "/livez", tls, base::Millis(2000))) return true;
+    }
+    return false;
+}
+
+// The first name is the address in kubeconfigs, so another one takes that place only if it works.
+base::Status change_api_names(const MasterHost& host, const std::string& vip,
+                              hosts::Keyring* keyring) {
+    std::vector<std::string>& names = keyring->names;
+    const std::string before = hosts::api_url(*keyring, "");
+    for (const auto& name : flags.removed_names)
+        if (std::erase_if(names, [&](auto& one) { return hosts::plain_api_name(one) == name; }) == 0)
+            return base::invalid_argument(fmt::format(
+                "--remove-name {}: no such name; the names are [{}]", name, fmt::join(names, ", ")));
+    for (const auto& name : flags.names) {
+        const auto found = std::ranges::find(names, name, hosts::plain_api_name);
+        (found != names.end() ? *found : names.emplace_back()) = name;
+    }
+    for (std::string& name : names) {
+        const auto endpoint = hosts::parse_api_name(name);
+        if (!endpoint || endpoint->host.starts_with('*')) continue;
+        const std::string url = "https://" + endpoint->to_string();
+        if (url == before || endpoint->host == vip || leads_to_api(host, url)) break;
+        name += hosts::kCertificateOnly;
+    }
+    return {};
+}
+
 base::Status certs_renew(const MasterHost& host) {
     for (const auto& name : flags.names)
         TRY_VOID(in_context(hosts::parse_api_name(name), "--add-name"));
-    TRY(const Config config, flags.removed_names.empty() ? Config() : host.config());
+    TRY(const Config config, flags.removed_names.empty() && flags.names.empty() ? Config() : host.config());
     for (const auto& name : flags.removed_names)
         if (const auto api = hosts::parse_api_name(name);
             api && api->host == config.store.vip && !flags.drops_cas)
             return base::invalid_argument("--remove-name " + name +
                                           " cuts off the clients of the VIP; change vip with "
                                           "coxctl config apply, or add --force");
-    const auto change = [&host](hosts::Keyring* keyring) -> base::Status {
-        for (const auto& name : flags.removed_names)
-            if (std::erase(keyring->names, name) == 0)
-                return base::invalid_argument(
-                    fmt::format("--remove-name {}: no such name; the names are [{}]", name,
-                                fmt::join(keyring->names, ", ")));
-        for (const auto& name : flags.names)
-            if (std::ranges::find(keyring->names, name) == keyring->names.end())
-                keyring->names.push_back(name);
+    const auto change = [&](hosts::Keyring* keyring) -> base::Status {
+        TRY_VOID(change_api_names(host, config.store.vip, keyring));
         if (!flags.external_ca.empty())
             if (const auto done = replace_external_cas(host, keyring); !done)
                 return done.error().with_context("--external-ca " + flags.external_ca);
@@ -270,6 +296,8 @@ base::Status certs_renew(const MasterHost& host) {
                                                  hosts::Clock::now(), true));
     for (const auto& file : written)
         fmt::print("updated {}/{}\n", host.files().directory(), file);
+    if (!flags.names.empty() || !flags.removed_names.empty())
+        fmt::print("kubeconfigs use {}\n", hosts::api_url(keyring, "each node's own address"));
     if (for_all) fmt::print("the other control-plane nodes apply the change within 30 seconds\n");
     return host.runs() && host.serves_api() ? wait_until_served(host, keyring) : base::Status();
 }
@@ -332,8 +360,8 @@ void add_host_admin_commands(CLI::App& app) {
                     "until coxctl revoke old-cas.");
     add_list(renew, "--add-name", flags.names,
              "Add a host or host:port at which clients reach the API to the serving "
-             "certificates of all control-plane nodes. The first name is also the address in "
-             "kubeconfigs.");
+             "certificates of all control-plane nodes. If the cluster has no address yet, and "
+             "the API responds at this name, kubeconfigs use it.");
     add_list(renew, "--remove-name", flags.removed_names,
              "Remove a name that --add-name or init --api-address added from all serving "
              "certificates.");
