@@ -89,6 +89,7 @@ def a_flanneld_that_needs_iptables_is_reported() -> None:
 def init_ends_with_a_ready_node() -> None:
     first.write("/etc/cni/net.d/00-old.conflist", '{"cniVersion": "0.3.1", "name": "o", "plugins": [{"type": "gone"}]}')
     printed.append(first.sh(f"PATH={BUILD}/tools:$PATH\n{INIT}", timeout=300, errors=True))
+    equal(printed[0].count("--token"), 1, "only the workers' token, which yields no keys")
     contains(printed[0], "without systemd, nothing starts this node after a reboot")
     contains(first.run("nft", "list", "ruleset"), "10.96.0.1 ")
     equal(first.kubectl("get", "nodes", "--no-headers").split()[:3], ["a", "Ready", "control-plane"])
@@ -165,7 +166,9 @@ def a_workers_token_has_only_a_nodes_permissions() -> None:
     contains(refused(second, *line[:-1]), "token")
     contains(refused(second, *line[:3], "abcdef." + "0" * 16, *line[4:]), "it has expired")
     contains(refused(second, *line, "--name=A"), "kubectl delete node a")
-    contains(refused(second, *join_line(printed[0], "--worker"), "--name=a"), "kubectl delete node a")
+    contains(
+        refused(second, *first.coxctl("token", "create").split()[1:], "--worker", "--name=a"), "kubectl delete node a"
+    )
     equal(first.coxctl("status").count("\n"), 1)
 
 

@@ -229,13 +229,15 @@ base::Status check_dry_run(const MasterHost& host, hosts::Keyring keyring) {
 }
 
 base::Status print_join_lines(const MasterHost& host, bool has_workers) {
-    if (flags.masters > 1) {
+    // Its token yields all keys, and init --worker is often meant for a single host.
+    if (flags.is_worker && !has_flag("--control-plane-nodes")) {
+        say("to add a control-plane node, run coxctl token create");
+    } else if (flags.masters > 1) {
         TRY(const std::string line, make_join_line(host, flags.masters - 1, kTokenLife));
-        say("within one hour, run this command on {}{}:",
+        say("within one hour, run this command on {}:",
             flags.masters == 2
                 ? "the other control-plane node"
-                : fmt::format("each of the {} other control-plane nodes", flags.masters - 1),
-            flags.is_worker ? ", if you want high availability" : "");
+                : fmt::format("each of the {} other control-plane nodes", flags.masters - 1));
         fmt::print("{}{}\n", line, flags.is_worker ? " --worker" : "");
     }
     if (!has_workers) return say("to add workers, see coxctl token create --help"), base::Status();

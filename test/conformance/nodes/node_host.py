@@ -206,7 +206,7 @@ def start_cluster(members: int, workers: int = 0) -> list[NodeHost]:
     nodes = [NodeHost(f"n{i}", 10 + i).install() for i in range(1, members + workers + 1)]
     for node in nodes:
         node.sh("rm -f /etc/alternatives/ip*tables*")  # Debian's base system has none
-    printed = nodes[0].coxctl("init", "--worker")
+    printed = nodes[0].coxctl("init", "--worker", "--control-plane-nodes", members)
     for i, node in enumerate(nodes[1:], 1):
         node.coxctl(*join_line(printed, "--worker" if i < members else "--worker-only"))
     return nodes
