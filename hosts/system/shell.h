@@ -29,11 +29,6 @@ inline std::string shell_word(std::string_view text) {
     return out + "'";
 }
 
-// Whether a person can read a rejection and repeat the command.
-inline bool is_interactive() {
-    return ::isatty(STDIN_FILENO) == 1 && ::isatty(STDERR_FILENO) == 1;
-}
-
 // Runs a command line that the user has given, with this process's standard streams. Returns
 // whether it has succeeded. Meanwhile, Ctrl-C ends only that command.
 inline bool run_user_command(const std::string& line,

@@ -32,7 +32,7 @@ class Master(NamespaceHost):
         self.coxctl("start", timeout=90)
 
     def stop(self):
-        self.coxctl("stop")
+        self.coxctl("stop", "--force")
 
     def save_disk(self):
         """As a snapshot of a virtual machine does."""

@@ -58,7 +58,7 @@ class LabHost(Master):
             if request.exists():
                 if self.is_on():
                     self.install(NEXT_RELEASE)
-                    self.shell("coxctl restart")
+                    self.shell("coxctl restart --force")  # as the package does
                 request.unlink()
             time.sleep(0.2)
 

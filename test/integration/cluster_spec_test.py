@@ -99,7 +99,7 @@ def a_node_that_missed_a_change_catches_up_before_it_serves() -> None:
     spec = spec_with(f"audit-policy-file: {ROOT}/audit.yaml\naudit-log-path: '-'\nsnapshot-s3-keep: 8")
     c.coxctl("stop")
     contains(a.coxctl("config", "diff", spec), "c is unavailable")
-    for command in ("config", "apply", spec), ("leave", "--dry-run"):
+    for command in ("config", "apply", spec), ("leave", "--dry-run"), ("stop",), ("restart",):
         a.fails(*command, reason="no quorum while a is stopped")
     a.coxctl("config", "apply", "--force", spec)
     (c.dir / "overrides.yaml").write_text("snapshot-s3-keep: 9")

@@ -237,7 +237,7 @@ def a_hung_member_and_a_lost_quorum() -> None:
         contains(str(c.findings()), "c does not respond")
         a.fails("status", "--timeout-ms=500", reason="name=c")
         c.fails("recover", reason="has quorum")
-        contains(b.coxctl("stop", errors=True), "c does not respond")
+        contains(b.coxctl("stop", "--force", errors=True), "c does not respond")
         a.names("--timeout=2s", quorum="no quorum", member="b does not respond")
     b.coxctl("start")
     a.is_healthy()

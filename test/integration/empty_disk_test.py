@@ -112,7 +112,7 @@ def each_host_in_turn_loses_its_disk_and_no_write_is_lost():
     finally:
         done.set()
         for host in hosts:
-            host.coxctl("stop", check=False)
+            host.coxctl("stop", "--force", check=False)
 
 
 def is_refused(store, *texts):

@@ -101,7 +101,7 @@ def a_quorum_behind_a_partition_keeps_serving_until_the_other_cluster_is_chosen(
 
 
 def a_forced_recovery_takes_the_cluster_back():
-    m2.coxctl("stop")
+    m2.coxctl("stop", "--force")
     m1.coxctl("recover", "--force")
     contains(config_maps(m1), "split")
     wipe(m2), wipe(m3)
@@ -152,7 +152,7 @@ def a_restore_beside_a_cluster_behind_its_firewall_is_a_drill():
 def a_cluster_that_a_restore_has_missed_can_be_kept():
     """With a member that was down at the time."""
     spare.isolate()
-    m3.coxctl("stop")
+    m3.coxctl("stop", "--force")
     restore()
     namespaces.mend()
     m3.coxctl("start")

@@ -100,7 +100,7 @@ def a_restored_member_with_an_empty_disk_is_repaired() -> None:
 
 def doctor_names_a_member_that_waits_for_a_database() -> None:
     for node in (standby, *nodes):
-        node.coxctl("stop")
+        node.coxctl("stop", "--force")
     for node in a, b:
         shutil.rmtree(node.state / "data/db")
     starts = [node.in_background("start") for node in (a, b)]

@@ -397,13 +397,15 @@ base::Status start() {
     return tell_ready(host, true);
 }
 
-// Package scripts, and those that shut a whole cluster down, get only a warning about the quorum.
-base::Status check_stop(const MasterHost& host, std::string_view when) {
-    const auto members = print_checkup(flags.host.directory, when);
+base::Status check_stop(const MasterHost& host, bool restarts) {
+    const auto members = print_checkup(flags.host.directory,
+                                       restarts ? "before the restart" : "before this node stops");
     const std::string hazard = stop_hazard(members, host.name());
     if (hazard.empty()) return {};
-    const bool loses_data = std::ranges::any_of(members, &MemberState::lacks_files);
-    TRY_VOID(refuse_hazards({hazard}, flags.rollout.force || !(is_interactive() || loses_data)));
+    // The node would not come back, and a package's upgrade passes --force.
+    const auto loses_data = [&](const MemberState& m) { return m.name == host.name() && m.lacks_files; };
+    if (restarts && std::ranges::any_of(members, loses_data)) return failed_precondition(hazard);
+    TRY_VOID(refuse_hazards({hazard}, flags.rollout.force));
     say("warning: {}", hazard);
     return {};
 }
@@ -411,7 +413,7 @@ base::Status check_stop(const MasterHost& host, std::string_view when) {
 base::Status stop() {
     if (is_only_worker(flags.host.directory)) return on_worker("stop", stop_worker);
     TRY(const MasterHost host, MasterHost::open(flags.host.directory));
-    TRY_VOID(check_stop(host, "before this node stops"));
+    TRY_VOID(check_stop(host, false));
     TRY_VOID(on_worker("stop", stop_worker));
     if (flags.dry_run) return fmt::print("stop the control plane on this host\n"), base::Status();
     TRY_VOID(host.set_vip_service(false));
@@ -427,7 +429,7 @@ base::Status restart() {
     flags.rollout.dry_run = flags.dry_run;
     if (flags.rollout.restarts_all) return roll_out(host, flags.rollout);
     if (!host.runs()) return say("the control plane is not running on this host"), base::Status();
-    TRY_VOID(check_stop(host, "before the restart"));
+    TRY_VOID(check_stop(host, true));
     if (flags.dry_run)
         return fmt::print("restart the control plane on this host\n"), base::Status();
     TRY_VOID(host.restart());
