@@ -108,6 +108,13 @@ def local_clusters_leave_the_host_of_the_environment_alone() -> None:
         equal(os.listdir(root), ["c"])
 
 
+def up_rejects_a_flag_that_it_would_not_apply() -> None:
+    up = [COXCTL, "cluster", "up", "--cluster", one_member().dir]
+    run(*up, "--members=1", "--insecure", "--hollow-nodes=0", "--set", "name: m1")
+    for flag in ("--members=3", "--haproxy", "--separate", "--hollow-nodes=2", "--set=event-ttl: 2h"):
+        refused([*up, flag], flag.split("=")[0] + " would not be applied")
+
+
 def a_directory_with_something_in_it_is_left_alone():
     with tempfile.TemporaryDirectory() as directory:
         with open(os.path.join(directory, "precious"), "w") as f:
@@ -269,7 +276,8 @@ def status_is_a_table_on_a_terminal() -> None:
 
 
 main([coxctl_helps_with_slips, slips_have_one_form_and_one_exit_code, each_command_has_a_valid_example, help_fits_the_terminal, members_are_completed,
-      an_empty_switch_is_an_error, local_clusters_leave_the_host_of_the_environment_alone,
+      an_empty_switch_is_an_error, up_rejects_a_flag_that_it_would_not_apply,
+      local_clusters_leave_the_host_of_the_environment_alone,
       a_member_is_found_after_its_log_was_archived,
       deleting_a_cluster_needs_force,
       bad_flags_are_named, unknown_keys_of_the_configuration_are_named, a_directory_with_something_in_it_is_left_alone,

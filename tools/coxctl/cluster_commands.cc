@@ -7,10 +7,13 @@
 #include <filesystem>
 #include <thread>
 
+#include "base/file.h"
+#include "hosts/keys/api_names.h"
 #include "hosts/local/cluster.h"
 #include "hosts/local/owned.h"
 #include "hosts/local/temporary_cluster.h"
 #include "hosts/local/manifests.h"
+#include "hosts/settings/spec.h"
 #include "hosts/system/shell.h"
 #include "tools/coxctl/cluster_status.h"
 #include "tools/coxctl/commands.h"
@@ -46,6 +49,48 @@ base::Result<std::vector<Manifest>> read_fixture(StartFlags* flags) {
     return std::move(fixture.manifests);
 }
 
+// Whether the configuration of that process has each of `lines`.
+bool has_settings(const Daemon& process, const std::vector<std::string>& lines) {
+    const std::string text = base::read_file(process.path("config.yaml")).value_or("");
+    const Spec own = parse_spec(text, "").value_or(Spec());
+    return std::ranges::all_of(lines, [&](const std::string& line) {
+        const auto wanted = parse_spec(line, "--set");
+        return wanted && std::ranges::includes(own, *wanted);
+    });
+}
+
+// A script may repeat the flags with which it has created the cluster, but none can change it.
+base::Status check_creation_flags(const Cluster& cluster, const ClusterOptions& wanted) {
+    const std::string& first = cluster.members().front().name;
+    const Daemon nodes = cluster.daemon("hollow-nodes");
+    const std::string shapes = base::read_file(nodes.path("nodes.json")).value_or("");
+    const auto has_shape = [&](const auto& node) { return shapes.find(node.second) != shapes.npos; };
+    const auto certificate =
+        net::parse_certificate(base::read_file(cluster.pki(first + ".crt")).value_or(""));
+    const auto has_name = [&](const std::string& name) {
+        return !certificate || std::ranges::count(certificate->dns_names, name) > 0 ||
+               std::ranges::count(certificate->ip_addresses, hosts::canonical_ip(name)) > 0;
+    };
+    const std::pair<const char*, bool> matches[] = {
+        {"--members", wanted.members == std::ssize(cluster.members())},
+        {"--haproxy", wanted.haproxy == cluster.has_haproxy()},
+        {"--insecure", wanted.insecure == cluster.insecure()},
+        {"--separate", wanted.separate != cluster.processes().empty()},
+        {"--hollow-nodes", has_settings(nodes, {fmt::format("count: {}", wanted.hollow_nodes)}) ||
+                               (wanted.hollow_nodes == 0 && !base::read_file(nodes.path("config.yaml")))},
+        {"--node-pool", std::ranges::all_of(wanted.shaped_nodes, has_shape)},
+        {"--scenario", std::ranges::all_of(wanted.shaped_nodes, has_shape)},
+        {"--tls-san", std::ranges::all_of(wanted.api_names, has_name)},
+        {"--set", has_settings(cluster.daemon(first), wanted.extra_flags)}};
+    for (const auto& [flag, is_same] : matches)
+        if (has_flag(flag) && !is_same)
+            return base::invalid_argument(fmt::format(
+                "{} would not be applied, because {} already has a cluster without it. Leave the "
+                "flag out, or run coxctl cluster down --remove first",
+                flag, wanted.directory));
+    return {};
+}
+
 // Opens, creates or clones it. `is_new` is false if it was there already.
 base::Result<Cluster> prepare_cluster(const StartFlags& flags, bool* is_new) {
     const ClusterOptions& options = flags.options;
@@ -57,6 +102,7 @@ base::Result<Cluster> prepare_cluster(const StartFlags& flags, bool* is_new) {
     *is_new = !opened || !flags.original.empty();
     if (!opened && opened.error().code == base::Code::kNotFound) return Cluster::create(options);
     TRY_VOID(opened);
+    if (!*is_new) TRY_VOID(check_creation_flags(*opened, options));
     if (!*is_new && opened->has_moved())
         fmt::print(stderr, "the cluster was moved or copied: it gets new ports and a new kubeconfig\n");
     TRY_VOID(opened->relocate(options.base_port));
@@ -104,10 +150,8 @@ base::Status up(StartFlags flags) {
     if (!flags.original.empty())
         fmt::print(stderr, "cloned {} to {}\n", flags.original, directory);
     else
-        fmt::print(
-            stderr, "{} a {}-member cluster in {}{}\n", is_new ? "created" : "starting",
-            cluster.members().size(), directory,
-            is_new ? "" : " with its original options; the flags for a new cluster are ignored");
+        fmt::print(stderr, "{} a {}-member cluster in {}\n", is_new ? "created" : "starting",
+                   cluster.members().size(), directory);
     if (flags.foreground) cluster.end_with_this_process(SIGKILL);
     base::Status outcome = cluster.start(flags.timeout);
     if (outcome) outcome = apply_manifests(cluster, std::move(manifests));
