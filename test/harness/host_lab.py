@@ -265,6 +265,12 @@ def follow(finding: dict[str, str], here: LabHost) -> bool:
         successor = named[re.search(r" on (m\d) \(", finding["problem"])[1]]
         here.coxctl("leave", "--force")
         here.join(successor)
+    elif match := re.search(r"un (coxctl recover --keep-this-cluster) on a node of the", cure):
+        return here.shell(match[1])[0] == 0
+    elif "If it still lists this node" in cure:
+        kept = named[re.search(r" on (m\d) \(", finding["problem"])[1]]
+        is_listed = f"//{here.address}:" in kept.coxctl("member", "list")
+        replace(here, kept, *["--replace", here.name] * is_listed)
     elif cure.endswith(REPLACE_AFTER_RESTORE):
         replace(here, servers()[servers().index(here) - 1], "--replace", here.name)
     elif cure.startswith("Finish the upgrade"):

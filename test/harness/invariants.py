@@ -6,7 +6,7 @@ import re
 from collections.abc import Sequence
 
 from harness import Failure, equal, eventually, kubectl, run
-from harness.host_lab import SHARED, VIP, LabHost, servers
+from harness.host_lab import SHARED, VIP, LabHost, nodes, servers
 
 CREATE_SECRET = "create", "--raw=/api/v1/namespaces/default/secrets", "-f-"
 
@@ -28,6 +28,12 @@ def _kubeconfig(user: str) -> pathlib.Path:
     return SHARED / f"{user}.kubeconfig"
 
 
+def key_file(key: str) -> pathlib.Path | None:
+    """A file on any node with that text of a cluster.key."""
+    files = [file for node in nodes for pattern in ("cluster.key*", "state/*.key*") for file in node.dir.glob(pattern)]
+    return next((file for file in files if file.read_text() == key), None)
+
+
 class Invariants:
     """A test records here what the cluster has acknowledged. It may change the attributes."""
 
@@ -36,10 +42,41 @@ class Invariants:
         self.written: set[str] = set()
         self.revoked: set[str] = set()  # users
         self.valid: dict[str, str] = {}  # the cluster.key at the time of issue, by user
+        self.snapshots: dict[pathlib.Path, str] = {}  # each with the cluster.key of its time
 
     def write(self, node: LabHost) -> None:
         """Through the VIP, which must survive the fault of any one node."""
         self.written.add(eventually(f"a write at {VIP}", lambda: _create_secret(node), 60, 1))
+
+    def write_at(self, node: LabHost) -> str:
+        """To whichever cluster that node serves. Returns the object's name."""
+        name = str(eventually(f"a write at {node.name}", lambda: _create_secret(node, *_directly(node)), 60, 1))
+        self.written.add(name)
+        return name
+
+    def save_snapshot(self, here: LabHost, path: pathlib.Path) -> None:
+        here.coxctl("snapshot", "save", path)
+        self.snapshots[path] = here.read("cluster.key")
+
+    def check_reachable(self, hosts: Sequence[LabHost]) -> None:
+        """Some host serves each acknowledged write, even if they have become two clusters."""
+
+        def serve_all() -> bool:
+            missing = set(self.written)
+            for host in hosts:
+                with contextlib.suppress(Failure):
+                    missing -= _secrets(host)
+            equal(missing, set(), "the acknowledged writes that no host serves")
+            return True
+
+        eventually("each write is reachable", serve_all, 30, 1)
+
+    def check_snapshots(self, spare: LabHost) -> None:
+        """Each snapshot can be restored on that empty host, with a key that a node still has."""
+        for path, key in self.snapshots.items():
+            file = key_file(key)
+            equal(file is not None, True, f"a node has the key of {path.name}")
+            spare.create("restore", path, "--cluster-key", file, "--drill", "--dry-run")
 
     def issue(self, here: LabHost, user: str) -> None:
         """Remove the user from `valid` before an attempt to revoke it."""

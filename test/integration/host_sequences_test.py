@@ -3,7 +3,7 @@
 
 COXSWAIN_SEED is the first seed, and COXSWAIN_SEEDS their number. With --long, there are more and longer sequences, on
 all SHAPES and with all kinds of steps. COXSWAIN_SHAPE then selects one shape, and COXSWAIN_STEPS the steps, such as
-"wrong_clock,move"."""
+"wrong_clock,move". --mistakes is the same with only the steps of an operator who makes ordinary MISTAKES."""
 
 import os
 import random
@@ -18,6 +18,7 @@ from concurrent.futures import ThreadPoolExecutor
 from harness import clocks, contains, equal, eventually, main, namespaces, run
 from harness.bucket import Bucket
 from harness.clocks import MINUTE, YEAR
+from harness.ha_cluster import PROGRAMS
 from harness.host_lab import (
     ARBITER,
     SERVER,
@@ -34,10 +35,11 @@ from harness.host_lab import (
     start,
     start_together,
 )
-from harness.invariants import Invariants
+from harness.invariants import key_file
+from harness.mistakes import MISTAKES, Mistakes
 
-LONG = "--long" in sys.argv
-HAS_CLOCKS = LONG and clocks.IS_SUPPORTED
+LONG = "--long" in sys.argv or "--mistakes" in sys.argv
+HAS_CLOCKS = "--long" in sys.argv and clocks.IS_SUPPORTED
 SPEC, BACKUP, KEY = SHARED / "spec.yaml", SHARED / "backup.db", SHARED / "cluster.key"
 SHAPES = {
     "one": [SERVER],
@@ -89,12 +91,12 @@ COMMANDS = [
 OPERATIONS = sorted({*COMMANDS, UPGRADE, "rollout undo"} - {"recover", "leave", "stop"})
 
 
-class Sequence(Invariants):
+class Sequence(Mistakes):
     def __init__(self, seed: int, shape: str, has_bucket: bool) -> None:
-        super().__init__()
+        super().__init__(seed, SPARE)
         print(f"# shape: {shape}, {has_bucket=}", flush=True)
-        self.random, self.has_bucket = random.Random(seed), has_bucket
-        spec = "emulated-version: 1.36\ntoken-auth-file: $FILES/t\n$FILES/t: token-0,bob,1\n"
+        self.has_bucket = has_bucket
+        spec = "snapshot-keep: 9\nemulated-version: 1.36\ntoken-auth-file: $FILES/t\n$FILES/t: token-0,bob,1\n"
         if has_bucket:
             BUCKET.objects.clear()
             spec += f"snapshot-s3-url: {S3_URL}\nsnapshot-s3-endpoint: {BUCKET.endpoint}\n"
@@ -104,18 +106,8 @@ class Sequence(Invariants):
         self.issue(nodes[0], "ann")
         del self.valid["ann"]  # a command that fails may have revoked it
         self.issue(nodes[0], "carl")
-        nodes[0].coxctl("snapshot", "save", BACKUP)
+        self.save_snapshot(nodes[0], BACKUP)
         self.take_images()
-
-    def pick(self, count: int) -> list[LabHost]:
-        """Different hosts, of which the first is a server."""
-        while (hosts := self.random.sample(nodes, count))[0].role != SERVER:
-            pass
-        return hosts
-
-    def take_images(self) -> None:
-        for node in nodes:
-            node.take_image()
 
     def step(self) -> None:
         """One command, and one fault of another node."""
@@ -141,7 +133,7 @@ class Sequence(Invariants):
                 FAULTS[fault](victim)
                 running.result()
         else:
-            # recover cannot tell a complete partition from the loss of the others.
+            # A recovery during a partition is one of the MISTAKES.
             self.run(command, lines, here, victim if when == "before" and fault != "a partition" else here)
         if when == "after":
             FAULTS[fault](victim)
@@ -189,6 +181,7 @@ class Sequence(Invariants):
             equal(here.kubectl("get", "secrets", "-o=name"), "", "the Secrets after the restore")
             self.written.clear()
         self.check(here)
+        self.check_snapshots(SPARE)
         if not self.valid:
             self.issue(here, "carl")
 
@@ -354,6 +347,7 @@ class Sequence(Invariants):
             here.boot()
             run("find", here.disk, "-mindepth", 1, "-delete")
             here.create("restore", *source, "--cluster-key", KEY)
+            self.snapshots = {path: key for path, key in self.snapshots.items() if key_file(key)}  # that disk is lost
         else:
             here.coxctl(*way.split())
 
@@ -362,8 +356,8 @@ class Sequence(Invariants):
         SPEC.write_text(re.sub(r"token-\d+", self.tokens[-1], here.coxctl("config", "get")))
 
     def take_out(self, node: LabHost, command: str, here: LabHost) -> None:
-        """On a terminal, the command either refuses, or the others keep their quorum."""
-        has_run = node.shell(f"script -qec 'coxctl {command}' /dev/null")[0] == 0
+        """The command either refuses, or the others keep their quorum."""
+        has_run = node.shell(f"coxctl {command}")[0] == 0
         self.write(here)
         if has_run and command == "leave":
             cure_all(here, tolerated="redundancy")
@@ -391,7 +385,10 @@ class Sequence(Invariants):
 def long_steps(pick: random.Random, shape: str) -> list[str]:
     if "COXSWAIN_STEPS" in os.environ:
         return os.environ["COXSWAIN_STEPS"].split(",")
-    kinds = ["pauses", "move", "comeback"]
+    mistakes = [name for name in MISTAKES if shape != "one" or name != "recover_in_partition"]
+    if "--mistakes" in sys.argv:
+        return pick.sample(mistakes, 2)
+    kinds = ["pauses", "move", "comeback", *mistakes]
     if shape != "one":
         kinds += ["step", "step", "storm", "storm", "rejoin", "disaster", *["wrong_clock"] * HAS_CLOCKS]
     return pick.choices(kinds, k=4)
@@ -402,6 +399,7 @@ def sequence(seed: int) -> Callable[[], None]:
         if not LONG:
             one = Sequence(seed, "three", has_bucket=False)
             one.step()
+            one.without_terminal()
             one.random.choice([one.storm, one.storm, one.rejoin, one.disaster])()
             return
         pick = random.Random(f"plan {seed}")
@@ -415,6 +413,7 @@ def sequence(seed: int) -> Callable[[], None]:
 
 
 isolate(own_clocks=HAS_CLOCKS)
-BUCKET = Bucket(namespaces.OWN)
+BUCKET, SPARE = Bucket(namespaces.OWN), LabHost(9)
+SPARE.install(PROGRAMS)
 FIRST, COUNT = int(os.environ.get("COXSWAIN_SEED", 1)), int(os.environ.get("COXSWAIN_SEEDS", 10 if LONG else 1))
 main([sequence(seed) for seed in range(FIRST, FIRST + COUNT)])
