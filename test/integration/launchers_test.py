@@ -255,17 +255,17 @@ def omitted_flags_have_upstreams_defaults():
     url, line = plain_etcd("defaults")
     start(line)
     port = free_port()
-    pathlib.Path("tokens.csv").write_text("secret,system:node:n,1,system:nodes\n")
+    pathlib.Path("tokens.csv").write_text("secret,admin,1,system:masters\nother,bob,2\n")
     start(f"""./kube-apiserver --etcd-servers={url} --secure-port={port} --token-auth-file=tokens.csv
         --tls-cert-file=root.crt --tls-private-key-file=root.key --disable-admission-plugins=ServiceAccount""")
-    node = f"--server=https://127.0.0.1:{port} --certificate-authority=ca.crt --token=secret".split()
+    admin = f"--server=https://127.0.0.1:{port} --certificate-authority=ca.crt --token=secret".split()
     service = "get service kubernetes -o jsonpath={.spec.clusterIP}".split()
-    equal(eventually("it serves", lambda: kubectl(*node, *service)), "10.0.0.1")
-    kubectl(*node, "run", "plain", "--image=none")
+    equal(eventually("it serves", lambda: kubectl(*admin, *service)), "10.0.0.1")
+    kubectl(*admin, "run", "plain", "--image=none")
     contains(
-        kubectl(*node, "run", "root", "--image=none", "--privileged", check=False)[1], "disallowed by cluster policy"
+        kubectl(*admin, "run", "root", "--image=none", "--privileged", check=False)[1], "disallowed by cluster policy"
     )
-    contains(run("curl", "-s", "--cacert", "ca.crt", f"https://127.0.0.1:{port}/api"), "Unauthorized")
+    contains(kubectl(*admin, "--token=other", *service, check=False)[1], "Forbidden")
 
 
 def errors_name_the_flag():

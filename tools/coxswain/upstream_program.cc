@@ -55,7 +55,8 @@ base::Status use_certificate_in(const std::string& directory, ApiConfig* api) {
 // For the settings that no flag, file or variable has given.
 void add_upstream_defaults(Component component, ConfigReader& reader) {
     auto defaults = hosts::upstream_flags::upstream_defaults(component);
-    if (reader.given().contains("authorization-config")) defaults.erase("authorization-mode");
+    // AlwaysAllow would make every service account an administrator.
+    defaults.erase("authorization-mode");
     // Their host names do not resolve.
     if (reader.given().contains("hollow-nodes")) defaults.erase("kubelet-preferred-address-types");
     for (const auto& [name, values] : defaults) {
@@ -71,8 +72,6 @@ base::Status complete_kube_apiserver(Config* c) {
     for (const std::string& mode : std::exchange(api.authorization.modes, {}))
         if (std::ranges::count(api.authorization.modes, mode) == 0)
             api.authorization.modes.push_back(mode);
-    if (std::ranges::count(api.enabled_admission, "NodeRestriction") == 0)
-        api.disabled_admission.emplace_back("NodeRestriction");
     if (api.flow.max_requests_inflight + api.flow.max_mutating_requests_inflight == 0)
         api.flow.max_requests_inflight = 1'000'000;  // upstream's "no limit"
     if (api.listen_api.starts_with("localhost:"))
