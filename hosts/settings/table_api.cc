@@ -148,7 +148,8 @@ void declare_api(Config& c, SettingGroups& table) {
         {"memory-limit",
          size(flow.memory_limit_bytes, apiserver::flow::MemoryBudget::kMinLimit),
          "Memory budget of the process, such as 4Gi. Near it, the API server sheds the load of the "
-         "heaviest users. Default: 75% of the cgroup's or the machine's memory.",
+         "heaviest users. Default: 75% of the machine's memory, or of a lower limit of the cgroup, "
+         "RLIMIT_DATA or RLIMIT_AS.",
          {.scope = Scope::kLocal}},
         {"max-requests-inflight", number(flow.max_requests_inflight, 0, 1'000'000),
          "This and --max-mutating-requests-inflight add up to the seats that the priority levels "

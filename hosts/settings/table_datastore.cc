@@ -159,7 +159,7 @@ void declare_datastore(Config& c, SettingGroups& table) {
          "Directory for scheduled snapshots. Default: the directory snapshots next to --data-dir.",
          {.scope = Scope::kLocal}},
         {"snapshot-keep", number(store.snapshot_keep, 1, 100'000),
-         "Number of scheduled snapshots to keep. Older ones are deleted."},
+         "Number of this cluster's scheduled snapshots to keep. Older ones are deleted."},
         {"snapshot-s3-url", text(store.snapshot_s3.url),
          "Bucket and prefix to which scheduled snapshots are uploaded, as s3://BUCKET/PREFIX."},
         {"snapshot-s3-keep", number(store.snapshot_s3_keep, 1, 100'000),
