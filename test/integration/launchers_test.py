@@ -246,7 +246,7 @@ def etcd_outlives_the_script_that_starts_it():
         run(sys.executable, "-c", in_foreground, *lasting[1].split()),
     ]
     time.sleep(0.5)
-    for pid, (url, _) in zip(pids, (fixture, lasting)):
+    for pid, (url, _) in zip(pids, (fixture, lasting), strict=True):
         eventually("it serves", lambda url=url: etcdctl(url, "put k v"), seconds=10)
         os.kill(int(pid), signal.SIGKILL)
 
