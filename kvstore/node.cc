@@ -271,8 +271,9 @@ void Node::txn(pb::TxnRequest request, Done<pb::TxnResponse> done, Caller caller
         return done(may.error());
     if (auto bad = validate(request, options_.max_txn_ops); !bad) return done(bad.error());
     if (!is_read_only(request)) {
-        // Every member would hold these values in one batch, also when it replays the log.
-        if (machine_.store().copies_more_than(request, kLargestRequestBytes))
+        // Every member would hold several copies of these values, also when it replays the log.
+        const std::size_t share = machine_.response_memory()->limit_bytes() / 16;
+        if (machine_.store().copies_more_than(request, std::min(share, kLargestRequestBytes)))
             return done(errors::request_too_large());
         Command command;
         *command.mutable_txn() = std::move(request);

@@ -11,6 +11,8 @@ namespace {
 constexpr std::size_t kCatchUpEvents = 512;
 // So much of it is kept for others who miss the same, each at most 1 MiB and one revision.
 constexpr std::size_t kMissedKept = 8;
+// A single revision may be larger. Only the last one of those is kept.
+constexpr std::size_t kLargeMissedBytes = std::size_t{2} << 20;
 // What pump() does at a time: of reading, which is the longest part, and of handing out.
 constexpr std::uint64_t kReadsAPump = 16;
 constexpr int kDeliveriesAPump = 2000;
@@ -218,11 +220,15 @@ WatchHub::Missed WatchHub::read_history(const Watcher& w) {
         out.previous = request.with_previous = false;
         revisions = store_.history(request, &out.next);
     }
+    std::size_t bytes = 0;
     for (auto& revision : revisions) {
         const auto owner = std::make_shared<const RevisionEvents>(std::move(revision));
-        for (const auto& event : owner->events)
+        for (const auto& event : owner->events) {
             batch->events.push_back({owner->revision, {owner, &event}});
+            bytes += event.record.size() + event.previous.size();
+        }
     }
+    out.is_large = bytes > kLargeMissedBytes || batch->events.size() > 2 * kCatchUpEvents;
     batch->revision = out.next - 1;
     out.batch = std::move(batch);
     return out;
@@ -233,6 +239,7 @@ const WatchHub::Missed& WatchHub::missed_by(const Watcher& w) {
         if (m.group == w.group && m.from == w.next_revision &&
             (w.request.previous ? m.previous : m.next > m.from))
             return m;
+    std::erase_if(missed_, [](const Missed& m) { return m.is_large; });
     if (missed_.size() == kMissedKept) missed_.pop_front();
     return missed_.emplace_back(read_history(w));
 }
@@ -284,10 +291,7 @@ bool WatchHub::pump() {
             more |= catch_up(*next->second);
         }
     }
-    // A single revision may be large.
-    if (!more)
-        std::erase_if(missed_,
-                      [](const Missed& m) { return m.batch->events.size() > 2 * kCatchUpEvents; });
+    if (!more) std::erase_if(missed_, [](const Missed& m) { return m.is_large; });
     return more;
 }
 

@@ -129,6 +129,7 @@ class WatchHub {
         std::int64_t from = 0;
         std::int64_t next = 0;
         bool previous = false;
+        bool is_large = false;
         WatchBatchPtr batch;
     };
 

@@ -54,6 +54,15 @@ void append_event(std::string* out, const Event& event, bool previous) {
     append_field(out, kEventsTag, body);
 }
 
+// At least that of all append_event() of the batch.
+std::size_t size_of(const WatchBatch& batch, bool previous) {
+    constexpr std::size_t kFraming = 20;
+    std::size_t out = 0;
+    for (const auto& [at, event] : batch.events)
+        out += kFraming + event->record.size() + (previous ? event->previous.size() : 0);
+    return out;
+}
+
 // One stream for as long as it is open.
 struct Counted {
     Counted() { StoreMetrics::count_watch_stream(1); }
@@ -110,22 +119,29 @@ class WatchSession final : public WatchSink, public std::enable_shared_from_this
         self->stream_->finish();
     }
 
-    bool ready() const override { return stream_->queued_bytes() + buffer_.size() < kHighWater; }
+    bool ready() const override {
+        return !has_failed_ && stream_->queued_bytes() + buffer_.size() < kHighWater;
+    }
 
     void deliver(std::int64_t id, const WatchBatchPtr& batch) override {
         auto it = watches_.find(id);
         if (it == watches_.end()) return;
         Watch& watch = it->second;
         watch.told_since_tick = true;
+        auto& encoded = batch->encoded[watch.previous ? 1 : 0];
+        const std::size_t bytes = watch.fragment || !encoded ? size_of(*batch, watch.previous) : 0;
+        if (!has_room_for(bytes))
+            return fail(base::unavailable(
+                "etcdserver: the events of this watch do not fit into this member's memory now"));
         if (watch.fragment) {
             send_fragments(id, *batch, watch.previous);
         } else {
-            auto& encoded = batch->encoded[watch.previous ? 1 : 0];
             if (!encoded) {
                 std::string events;
+                events.reserve(bytes);
                 for (const auto& [at, event] : batch->events)
                     append_event(&events, *event, watch.previous);
-                encoded = net::share(std::move(events));
+                encoded = memory().hold(std::move(events));
             }
             send_events(id, batch->revision, encoded);
         }
@@ -355,18 +371,33 @@ class WatchSession final : public WatchSink, public std::enable_shared_from_this
 
     void flush() {
         if (buffer_.empty()) return;
-        write(net::share(std::exchange(buffer_, {})));
+        write(memory().hold(std::exchange(buffer_, {})));
     }
 
     void write(net::SharedBytes bytes) {
-        if (auto sent = stream_->write_frame(std::move(bytes)); !sent && !stream_->closed()) {
-            LOG_INFO("kvstore", "closing a watch stream: {}", sent.error().message);
-            // Not from inside the hub's walk over its watchers.
-            loop_.post([self = shared_from_this(), error = sent.error()] {
-                self->close();
-                self->stream_->finish(error);
-            });
-        }
+        if (has_failed_) return;
+        if (auto sent = stream_->write_frame(std::move(bytes)); !sent && !stream_->closed())
+            fail(sent.error());
+    }
+
+    // Nothing more is written, so the client resumes without a gap.
+    void fail(const base::Error& error) {
+        if (has_failed_) return;
+        has_failed_ = true;
+        LOG_INFO("kvstore", "closing a watch stream: {}", error.message);
+        // Not from inside the hub's walk over its watchers.
+        loop_.post([self = shared_from_this(), error] {
+            self->close();
+            self->stream_->finish(error);
+        });
+    }
+
+    ResponseMemory& memory() const { return *node_.machine().response_memory(); }
+
+    // One batch at a time may exceed the limit, or its client would never get further.
+    bool has_room_for(std::size_t bytes) const {
+        return bytes <= ResponseMemory::kUncountedBytes || memory().used_bytes() == 0 ||
+               ResponseBudget(node_.machine().response_memory()).take(bytes);
     }
 
     void wait_until_drained() {
@@ -413,6 +444,7 @@ class WatchSession final : public WatchSink, public std::enable_shared_from_this
     std::uint64_t header_term_ = 0;
     std::int64_t next_id_ = 0;
     bool waiting_ = false;
+    bool has_failed_ = false;
     bool ended_ = false;
     base::UniqueFunction<void(int)> wake_;
 };

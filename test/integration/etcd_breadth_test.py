@@ -6,11 +6,13 @@ import secrets
 import shutil
 import subprocess
 import tempfile
+import threading
 import time
 
 import harness
 from harness import COXCTL, COXSWAIN, Failure, contains, equal, eventually, free_port, main, run
 from harness.stores import Store, spawn
+from lone_store import LoneStore
 
 QUOTA = 16 << 20
 root = tempfile.mkdtemp(prefix="coxswain-test-")
@@ -255,6 +257,31 @@ def a_member_without_fsync_says_so():
     contains(http("/metrics")[1], 'coxswain_standing_conditions{type="no-fsync"} 1')
 
 
+def a_small_member_survives_large_copies_and_their_watches():
+    store = LoneStore(root + "/small", "prlimit", f"--data={768 << 20}")
+    store.ready()
+    keys = range(40)
+    for key in keys:
+        store.coxctl("put", f"k{key}", stdin="x" * 1_000_000)
+    copies = [word for key in keys for word in ("--then", f"put k{key} --ignore-value")]
+    contains(store.coxctl("txn", *copies, check=False)[1], "request is too large")
+    revision = json.loads(store.coxctl("del", "k", "--prefix", "-o", "json"))["revision"]
+    # Each has other keys, so they share no response.
+    watch = f"ETCDCTL_API=3 etcdctl --endpoints 127.0.0.1:{store.client} watch --prev-kv --rev {revision} k l"
+    watches = [subprocess.Popen(f"exec env {watch}{i}", shell=True, stdout=subprocess.PIPE) for i in range(12)]
+    deadline = threading.Timer(90, lambda: [one.kill() for one in watches])
+    deadline.start()
+    try:
+        for one in watches:
+            equal([one.stdout.readline()[:6] for _ in range(5 * len(keys))].count(b"DELETE"), len(keys))
+            one.kill()
+    finally:
+        deadline.cancel()
+        deadline.function()
+    equal(store.process.poll(), None)
+    store.kill()
+
+
 def history_goes_by_itself():
     stop()
     code, out = run(COXSWAIN, "store", "--insecure", "--data-dir", root + "/d", "--listen-client", client, "--auto-compaction-retention", "1x", check=False)
@@ -275,4 +302,5 @@ def history_goes_by_itself():
 main([limits_are_flags, a_full_quota_stops_writes_only, room_is_made_and_the_alarm_disarmed,
       corruption_by_hand_stops_writes_until_it_is_disarmed, health_by_grpc, a_streamed_range_is_the_unary_one_in_pieces,
       there_is_nothing_to_downgrade_to, a_web_page_can_neither_write_nor_read, a_web_page_cannot_write_through_an_insecure_api_server,
-      no_file_is_open_to_other_users, a_member_without_fsync_says_so, history_goes_by_itself])
+      no_file_is_open_to_other_users, a_member_without_fsync_says_so, a_small_member_survives_large_copies_and_their_watches,
+      history_goes_by_itself])
