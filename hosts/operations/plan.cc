@@ -6,6 +6,8 @@
 #include <boost/json.hpp>
 #include <set>
 
+#include "base/bytes.h"
+#include "base/sha256.h"
 #include "hosts/settings/config_reader.h"
 #include "hosts/settings/hazards.h"
 #include "hosts/system/aliases.h"
@@ -122,14 +124,14 @@ void add_overwrite_hazard(const PlanInput& in, RolloutPlan* plan) {
     const StoredSpec& stored = in.stored;
     const Spec& to = plan->record.to;
     if (to == plan->from) return;
-    if (in.base_version != 0) {
-        if (in.base_version != stored.version && in.wanted.source != stored.source)
-            plan->hazards.push_back(fmt::format(
-                "The file is based on version {} of the specification, and would overwrite version "
-                "{} from {:?}. Repeat your edit on the output of coxctl config get.",
-                in.base_version, stored.version, stored.source));
-        return;
-    }
+    // The source names the base too, so this is the last file after one more edit.
+    if (in.base_version != 0 && in.wanted.source == stored.source) return;
+    if (in.base_version != 0 && in.base_version != stored.version)
+        return plan->hazards.push_back(fmt::format(
+            "The file is based on version {} of the specification, and would overwrite version {} "
+            "from {:?}. Repeat your edit on the output of coxctl config get.",
+            in.base_version, stored.version, stored.source));
+    if (in.base_digest == spec_digest(stored.spec)) return;
     std::vector<std::string> removed;
     for (const auto& [key, values] : plan->from)
         if (!to.contains(key) && !key.starts_with(kSpecFiles)) removed.push_back(key);
@@ -183,6 +185,10 @@ void add_own_lines(char sign, const Spec& own, const Spec& other, const std::str
 }
 
 }  // namespace
+
+std::string spec_digest(const Spec& spec) {
+    return base::hex_encode(base::sha256(spec_text(spec))).substr(0, 8);
+}
 
 base::Result<RolloutPlan> plan_rollout(const PlanInput& in) {
     const StoredSpec& stored = in.stored;

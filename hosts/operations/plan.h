@@ -21,6 +21,7 @@ struct PlanInput {
     RolloutRecord wanted;                 // without a command, the plan is only for display
     std::optional<api::Release> release;  // raises the Kubernetes version, which `wanted` cannot
     std::int64_t base_version = 0;        // that the operator's file names, if any
+    std::string base_digest;              // the same
 };
 
 struct NodePlan {
@@ -43,6 +44,8 @@ struct RolloutPlan {
     std::vector<std::string> hazards;
 };
 
+// Tells the specification from that of another cluster with the same version.
+std::string spec_digest(const Spec& spec);
 // InvalidArgument for a change that not even --force allows.
 base::Result<RolloutPlan> plan_rollout(const PlanInput& in);
 // The config.yaml to which a rollback takes a node that has the files `now`, and no trial.

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <boost/algorithm/string/replace.hpp>
 #include <filesystem>
+#include <sstream>
 
 #include "base/bytes.h"
 #include "base/file.h"
@@ -52,8 +53,13 @@ base::Status read_wanted(const MasterHost& host, const RolloutOptions& options, 
     // A file may be edited and applied again. Two uses of a pipe have nothing in common.
     if (options.file.starts_with("/dev/") || options.file.starts_with("/proc/"))
         in->wanted.source += " " + in->wanted.id;
-    if (const auto at = options.text.find(kVersionComment); at != std::string::npos)
-        in->base_version = std::strtoll(&options.text[at + kVersionComment.size()], nullptr, 10);
+    if (const auto at = options.text.find(kVersionComment); at != std::string::npos) {
+        const std::size_t begin = at + kVersionComment.size();
+        std::istringstream line(options.text.substr(begin, options.text.find('\n', at) - begin));
+        line >> in->base_version >> in->base_digest;
+        in->wanted.source +=
+            fmt::format(", based on {} {}", in->base_version, net::percent_encode(in->base_digest));
+    }
     return {};
 }
 
@@ -281,7 +287,8 @@ base::Status print_spec(const MasterHost& host, bool as_json) {
     if (as_json)
         fmt::print("{}\n", json_of(stored.spec));
     else
-        fmt::print("{}{}\n{}", kVersionComment, stored.version, spec_text(stored.spec));
+        fmt::print("{}{} {}\n{}", kVersionComment, stored.version, spec_digest(stored.spec),
+                   spec_text(stored.spec));
     return {};
 }
 

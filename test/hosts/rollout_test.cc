@@ -249,10 +249,12 @@ TEST(Rollout, AStopIsAHazardOnlyIfAFaultMakesItEndTheQuorum) {
 }
 
 // On one node, which has these overrides.
-std::vector<std::string> hazards_of(const Spec& to, std::int64_t base_version,
-                                    Spec overrides = {}) {
+std::vector<std::string> hazards_of(const Spec& to, std::int64_t base_version, Spec overrides = {},
+                                    const Spec* base = nullptr) {
     PlanInput in{.base_version = base_version};
     in.stored.spec = {{"snapshot-keep", {"48"}}, {"$FILES/unused", {"x"}}};
+    if (base_version != 0) in.base_digest = spec_digest(base != nullptr ? *base : in.stored.spec);
+    in.wanted.source = "a";
     in.wanted.to = to;
     const Spec own = resolved(in.stored.spec);
     in.nodes["a"].files = {spec_text(own), spec_text(own), "", "", {own}, std::move(overrides)};
@@ -264,6 +266,7 @@ TEST(RolloutPlan, OnlyAFileThatHadASettingRemovesIt) {
     EXPECT_TRUE(
         hazards_of(short_file, 0).at(0).starts_with("The file would remove snapshot-keep."));
     EXPECT_TRUE(hazards_of(short_file, 1).empty());
+    EXPECT_EQ(hazards_of(short_file, 1, {}, &short_file).size(), 1U) << "from another cluster";
     EXPECT_TRUE(hazards_of({{"snapshot-keep", {"3"}}}, 0).empty());
 }
 
