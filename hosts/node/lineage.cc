@@ -80,6 +80,7 @@ base::Status Lineage::extend(Epoch next, const std::string& cluster_key, bool is
     const Epoch last = latest();
     next.number = std::max({next.number, next.time, last.number + 1});
     next.family = is_drill ? next.cluster : last.family;
+    next.ends_drill = !is_drill && (next.ends_drill || last.ends_drill);
     if (is_drill) {
         epochs.clear();
         next.former_members.clear();

@@ -41,8 +41,9 @@ struct Epoch {
     std::vector<std::string> former_members;  // the client URLs of the cluster that it replaces
     // Only of a restore in place: the data from before it has lower revisions.
     std::int64_t revision = 0;
-    std::string stops;  // only of a choice: the rival's ID
-    std::string seal;   // all of the above, sealed with cluster.key, in base64
+    std::string stops;        // only of a choice: the rival's ID
+    bool ends_drill = false;  // this or an earlier one has made a drill's data a real cluster
+    std::string seal;         // all of the above, sealed with cluster.key, in base64
 
     // Whether a member of that cluster, for which this is a successor, stops even with a quorum.
     bool is_binding_on(std::uint64_t id) const { return revision > 0 || stops == cluster_text(id); }
@@ -53,7 +54,7 @@ struct Epoch {
 };
 BOOST_DESCRIBE_STRUCT(Epoch, (),
                       (number, cluster, family, command, node, client_url, time, former_members,
-                       revision, stops, seal))
+                       revision, stops, ends_drill, seal))
 
 struct Lineage {
     std::vector<Epoch> epochs;  // the latest last

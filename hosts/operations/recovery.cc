@@ -89,11 +89,12 @@ base::Status make_data(const MasterHost& host, const std::string& file, const st
                        const Succession& succession) {
     RestoreRequest request;
     request.cluster_id = succession.cluster;
-    // The old cluster may have deleted any of the tokens since.
+    // The old cluster may have deleted any of the tokens since, and its API servers are not ours.
     if (!succession.values.empty())
         request.tail = [&](const kvstore::SnapshotSummary& summary) {
-            return replacing_tail(file, {hosts::kTokenPrefix, hosts::kWorkerTokenPrefix},
-                                  succession.values, summary.revision);
+            return replacing_tail(
+                file, {hosts::kTokenPrefix, hosts::kWorkerTokenPrefix, "/registry/masterleases/"},
+                succession.values, summary.revision);
         };
     request.file = file;
     request.name = host.name();
@@ -308,7 +309,8 @@ base::Status restore_successor(const MasterHost& host, const RecoveryOptions& fl
     TRY(const Succession succession,
         seal_epoch(host, flags.file,
                    {.command = "coxctl restore",
-                    .former_members = {old_members.begin(), old_members.end()}}));
+                    .former_members = {old_members.begin(), old_members.end()},
+                    .ends_drill = true}));
     TRY_VOID(make_data(host, flags.file, host.data_dir(), succession));
     name_old_members(old_members);
     return {};
@@ -369,7 +371,7 @@ base::Status promote(const RecoveryOptions& flags) {
 base::Status check_not_of_drill(const RecoveryOptions& flags, const std::string& family) {
     TRY(const Lineage lineage, lineage_in(flags.file));
     const Epoch last = lineage.latest();
-    if (flags.force || last.family.empty() || last.family == family) return {};
+    if (flags.force || last.family.empty() || last.family == family || last.ends_drill) return {};
     return failed_precondition(fmt::format(
         "{} was taken of a drill on {}, and lacks what the real cluster has written since that "
         "began. Choose another snapshot, or add --force",

@@ -136,6 +136,10 @@ def a_drill_is_inert():
     is_inert(restore("--drill"))
     spare.fails("restore", SHARED / "drill.db", "--cluster-key", KEY, reason="was taken of a drill on m4")
     m1.fails("restore", "--in-place", SHARED / "drill.db", reason="was taken of a drill on m4")
+    spare.create("restore", SHARED / "drill.db", "--cluster-key", KEY, "--force", "--control-plane-nodes=1")
+    spare.coxctl("snapshot", "save", SHARED / "real.db")
+    wipe(spare)
+    spare.create("restore", SHARED / "real.db", "--cluster-key", KEY, "--dry-run")
 
 
 def a_restore_beside_a_cluster_behind_its_firewall_is_a_drill():
