@@ -98,6 +98,9 @@ base::Result<MasterHost> MasterHost::plan(HostOptions o, const std::vector<std::
     TRY(o.state, absolute_path(o.state, "--state-dir"));
     if (o.name.empty()) o.name = short_host_name();
     TRY_VOID(hosts::check_master_name(o.name));
+    if (const fs::path key = fs::path(o.directory) / "cluster.key";
+        entries_of(o.directory) == std::vector{key})
+        return failed_precondition(key.string() + " exists, but no node does; move it elsewhere");
     for (const char* name : kOwnFiles)
         if (std::error_code ignored; fs::exists(o.directory + "/" + name, ignored))
             return failed_precondition(fmt::format(

@@ -105,9 +105,14 @@ base::Status complete_etcd(ConfigReader& reader) {
     config->is_test_fixture = store.without_fsync;
     TRY_VOID(complete_listeners(config));
     // It must not start empty beside data in Coxswain's default directory.
-    if (std::error_code ec;
-        !reader.given().contains("data-dir") && !std::filesystem::exists(store.data_dir, ec))
-        store.data_dir = config->name + ".etcd";
+    if (std::error_code ec; !reader.given().contains("data-dir")) {
+        const std::string usual = config->name + ".etcd";
+        if (!std::filesystem::exists(store.data_dir, ec))
+            store.data_dir = usual;
+        else if (std::filesystem::exists(usual + "/identity", ec))
+            return base::invalid_argument("both " + usual + " and " + store.data_dir +
+                                          " exist; choose one with --data-dir");
+    }
     if (store.initial_cluster.size() == 1) store.initial_cluster.clear();
     store.restored_cluster = store.initial_cluster;
     if (store.initial_cluster_state != "existing") return {};
