@@ -91,7 +91,7 @@ struct EtcdLog {
 
 // As in etcd, the restore has chosen the members, and the flags no longer do.
 base::Status take_members(const EtcdLog& log, RestoreRequest* member) {
-    const base::Error unreadable =
+    base::Error unreadable =
         base::data_loss(member->data_dir + "/member/wal does not list the restored members");
     if (!log.members.contains(log.member)) return unreadable;
     member->advertise_peer.clear();

@@ -213,7 +213,7 @@ def the_rehearsal_finds_what_the_flags_do_not_show():
     code, output = nodes[0].run("coxctl", "migrate", "check", "--etcdutl=/missing", check=False)
     for text in "rollback would fail", "cannot reach the webhook a.example.com", "/example.com/v2/things":
         contains(output, text)
-    contains(nodes[0].run("bash", "-ec", MIGRATE, check=False)[1], "cannot reach the webhook a.example.com")
+    contains(nodes[0].run("bash", "-ec", MIGRATE, check=False)[1], "/example.com/v2/things")
     etcdctl("del", key)
     kubectl("delete", "-f", "-", stdin=DEAD_WEBHOOKS)
     copy = re.search("a copy of the data in (.*)", output)[1]
