@@ -49,6 +49,7 @@ write("limits.yaml", {**LIMITS, "limits": [{"type": "Namespace", "qps": 1, "burs
 api = ConfiguredApi(
     "admission",
     "--enable-admission-plugins=AlwaysPullImages,EventRateLimit",
+    "--enable-bootstrap-token-auth",
     "--event-ttl=2s",
     config_flag(
         {"name": "EventRateLimit", "path": "limits.yaml"},
