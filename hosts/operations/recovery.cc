@@ -114,6 +114,8 @@ base::Status make_data(const MasterHost& host, const std::string& file, const st
 base::Status start_successor(const MasterHost& host, bool /*resumes*/) {
     TRY_VOID(host.start());
     TRY_VOID(host.wait_ready(kReadyTimeout));
+    // The member publishes its client URL a moment later, and the next command needs it.
+    (void)retry_for(kQuorumTimeout, [&] { return confirm_address(host); });
     // The data may have the record of a restore into the old cluster.
     if (read_stored_spec(host).value_or(StoredSpec()).unfinished.contains(kRestoreCommand))
         (void)drop_record(host, kRestoreCommand);
