@@ -161,8 +161,8 @@ Stage stage(const std::string& spec) {
     const auto read = read_stages(
         "{apiVersion: kwok.x-k8s.io/v1alpha1, kind: Stage, metadata: {name: s}, spec: "
         "{resourceRef: "
-        "{kind: Pod}, selector: {}, " +
-        spec + "}}");
+        "{kind: Pod}, " +
+        (spec.find("selector:") == spec.npos ? "selector: {}, " + spec : spec) + "}}");
     EXPECT_TRUE(read) << read.error().message;
     return read ? read->at(0) : Stage();
 }
