@@ -5,6 +5,7 @@ sources = files(
   'csi_migration.cc', 'ip.cc', 'pod.cc', 'section.cc', 'sections.cc', 'shared_spec.cc', 'volume_binding.cc',
   'address_range.cc', 'beta_versions.cc', 'bootstrap_token.cc', 'budget.cc', 'cron_schedule.cc', 'field_errors.cc',
   'human_duration.cc', 'lease_term.cc', 'names.cc', 'node_affinity.cc', 'object.cc',
+  'published_ports.cc',
   'quantity.cc', 'references.cc', 'release.cc', 'scheme.cc', 'selector.cc', 'service_account.cc', 'status.cc', 'util.cc', 'codec/canonical.cc', 'codec/decode.cc',
   'codec/duplicates.cc', 'codec/encode.cc', 'codec/envelope.cc', 'codec/equal.cc', 'codec/field_access.cc', 'codec/proto_files.cc', 'codec/reader.cc', 'codec/scalars.cc',
   'codec/text.cc', 'codec/types.cc', 'codec/value.cc', 'codec/wire.cc', 'codec/yaml.cc', 'codec/yaml_file.cc', 'codec/yaml_text.cc', 'patch/json_patch.cc', 'patch/scope.cc', 'patch/strategic.cc',

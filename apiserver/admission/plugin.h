@@ -108,6 +108,8 @@ base::Status check_pull_always(const Admitting& write);
 base::Status limit_event_rate(const Admitting& write);
 base::Status check_privileged_containers(const Admitting& write);
 base::Status deny_external_ips(const Admitting& write);
+base::Status check_service_ports_are_free(const Admitting& write);
+base::Status check_host_ports_are_free(const Admitting& write);
 base::Status tolerate_extended_resources(const Admitting& write);
 base::Status add_namespace_node_selector(const Admitting& write);
 base::Status check_namespace_node_selector(const Admitting& write);

@@ -22,13 +22,16 @@ class ServiceIndex final : public CacheIndex {
         refresh();
         return users_;
     }
+    // The Services that have a port, such as "TCP/80", at a Node's address or in their externalIPs.
+    Users exposing(const std::string& port);
 
   private:
     void add(const CachedPtr& service) override;
     void remove(const CachedPtr& service) override;
-    void clear() override { users_.clear(); }
+    void clear() override;
 
     std::map<std::string, Users> users_;
+    std::map<std::string, Users> exposing_;
 };
 
 }  // namespace apiserver

@@ -45,6 +45,7 @@ struct RequestContext {
     std::vector<std::pair<std::string, std::chrono::nanoseconds>> webhook_calls;
     std::shared_ptr<LongRunningRequest> long_running;  // null unless it is a watch or a stream
     bool is_proxied = false;                           // to an aggregated API server
+    bool is_pod_network = false;                       // see pod_network.h
     api::Budget budget;                                // for what is built from its body
     // What read_write() has returned for a custom resource, whose request may start again.
     std::optional<std::string> body;

@@ -5,6 +5,7 @@
 #include "api/release.h"
 #include "api/status.h"
 #include "apiserver/http/handlers.h"
+#include "apiserver/http/pod_network.h"
 #include "apiserver/operations/read.h"
 #include "apiserver/operations/selection.h"
 #include "apiserver/worker.h"
@@ -122,6 +123,11 @@ base::Task<void> handle_list(Worker& server, std::shared_ptr<RequestContext> con
     const auto list = converts_first ? list_objects : list_stored;
     CO_TRY(auto page, co_await list(server.registry(), std::move(query)));
     CO_TRY_VOID(check_list_form(*context));
+    if (context->is_pod_network)
+        for (CachedPtr& pod : page.items) {
+            if (base::turn_is_over()) co_await base::yield();
+            pod = pod_network_of(pod);
+        }
     co_return co_await respond_list(server, context, std::move(page));
 }
 

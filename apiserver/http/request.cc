@@ -13,6 +13,7 @@
 #include "apiserver/flow/flow_control.h"
 #include "apiserver/flow/ticket.h"
 #include "apiserver/http/handlers.h"
+#include "apiserver/http/pod_network.h"
 #include "apiserver/http/routes.h"
 #include "apiserver/operations/reviews.h"
 #include "apiserver/proxy/api_services.h"
@@ -111,6 +112,9 @@ class Worker::Request {
     // Authenticates and impersonates. Afterwards the context has the user that it acts as.
     base::Task<void> identify();
     base::Task<void> apply_impersonation();
+    // Returns `denial`, unless the user may see that part of the pods.
+    base::Awaitable<AccessDecision> authorize_pod_network(AccessRequest request,
+                                                          AccessDecision denial);
     // Null if there is none.
     const api::ResourceInfo* resource_named(const RequestInfo& info);
     base::Task<void> dispatch_resource();
@@ -224,6 +228,7 @@ base::Task<void> Worker::Request::dispatch() {
             decision = co_await worker_.authorizer().authorize(context_->user, request);
             CO_TRY_VOID(flow::check_deadline());
         }
+        if (!decision->allowed) decision = co_await authorize_pod_network(request, *decision);
         CO_TRY_VOID(enforce_decision(*decision, request, *context_));
     }
     if (auto other = worker_.api_services_->find(path)) {
@@ -288,6 +293,18 @@ base::Task<void> Worker::Request::apply_impersonation() {
     if (context_->trail && names_user)
         context_->trail->impersonates(context_->user, result.constraint);
     co_return base::Status();
+}
+
+base::Awaitable<AccessDecision> Worker::Request::authorize_pod_network(AccessRequest request,
+                                                                       AccessDecision denial) {
+    // The path /watch/ hides it from authorizers.
+    request.field_selector = context_->info.param("fieldSelector");
+    const auto narrower = pod_network_request(context_->user, request);
+    if (!narrower) co_return denial;
+    const AccessDecision decision =
+        co_await worker_.authorizer().authorize(context_->user, *narrower);
+    context_->is_pod_network = decision.allowed;
+    co_return decision.allowed ? decision : denial;
 }
 
 const api::ResourceInfo* Worker::Request::resource_named(const RequestInfo& info) {

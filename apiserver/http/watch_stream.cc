@@ -8,6 +8,7 @@
 #include "apiserver/flow/flow_control.h"
 #include "apiserver/flow/ticket.h"
 #include "apiserver/http/partial_metadata.h"
+#include "apiserver/http/pod_network.h"
 #include "apiserver/worker.h"
 #include "base/clock.h"
 #include "kinds/table.h"
@@ -44,7 +45,8 @@ class WatchResponse final : public flow::Consumer {
           trail_(std::move(context.trail)),
           long_running_(std::move(context.long_running)),
           is_protobuf_(context.accepted.format == Format::kProtobuf),
-          is_own_(context.ticket->is_own()) {
+          is_own_(context.ticket->is_own()),
+          is_pod_network_(context.is_pod_network) {
         if (context.accepted.as == "Table")
             table_ = std::make_unique<kinds::TableOptions>(table_options(context));
         else if (!context.accepted.as.empty())
@@ -164,7 +166,10 @@ class WatchResponse final : public flow::Consumer {
 
     bool send(const WatchItem& item) {
         if (item.type == WatchItem::Type::kBookmark && !watch_->options().bookmarks) return true;
-        return write(frame_of(item));
+        if (!is_pod_network_ || !item.object) return write(frame_of(item));
+        WatchItem reduced = item;
+        reduced.object = pod_network_of(item.object);
+        return write(frame_of(reduced));
     }
 
     // An object's own frame is shared with every other stream that sends it.
@@ -218,6 +223,7 @@ class WatchResponse final : public flow::Consumer {
     bool is_protobuf_;
     const char* partial_ = nullptr;  // the version of PartialObjectMetadata, if that is sent
     bool is_own_;
+    bool is_pod_network_;
     bool failed_ = false;
     bool finished_ = false;
     bool waits_for_client_ = false;

@@ -11,35 +11,12 @@
 namespace controllers {
 namespace {
 
+using api::port_name;
 using api::core::Service;
 // The key of the Service that has each port.
 using PortHolders = std::map<std::string, std::string>;
-
-// Our entries always list their ports.
-bool has_own_addresses(const Service& service) {
-    return std::ranges::any_of(service.status().conditions(),
-                               [](const auto& one) {
-                                   return one.type() == kNodeAddressesCondition &&
-                                          one.status() == "True";
-                               }) &&
-           std::ranges::all_of(service.status().loadbalancer().ingress(),
-                               [](const auto& one) { return one.ports_size() > 0; });
-}
-
-bool wants_node_addresses(const Service& service) {
-    return service.spec().type() == "LoadBalancer" && !service.spec().has_loadbalancerclass() &&
-           (service.status().loadbalancer().ingress().empty() || has_own_addresses(service));
-}
-
-bool has_published_its_ports(const Service& service) {
-    std::set<std::string> published;
-    for (const auto& ingress : service.status().loadbalancer().ingress())
-        for (const auto& port : ingress.ports())
-            published.insert(port_name(port.protocol(), port.port()));
-    return std::ranges::all_of(service.spec().ports(), [&](const auto& port) {
-        return published.contains(port_name(port.protocol(), port.port()));
-    });
-}
+// The keys of the Services that have each port in their externalIPs.
+using ExternalUsers = std::multimap<api::AddressPort, std::string>;
 
 // "" if the Service can have all its ports.
 std::string cluster_port_conflict(const Service& service, const PortHolders& holders,
@@ -51,7 +28,8 @@ std::string cluster_port_conflict(const Service& service, const PortHolders& hol
             return fmt::format("The cluster itself needs the port {}.", name);
         if (port.port() >= options.first_node_port && port.port() <= options.last_node_port)
             return fmt::format("The port {} is in the range of NodePorts.", name);
-        if (const auto holder = holders.find(name); holder != holders.end())
+        if (const auto holder = holders.find(name);
+            holder != holders.end() && holder->second != api::key_of(service))
             return fmt::format("The Service {} has the port {}.", holder->second, name);
     }
     return "";
@@ -91,24 +69,41 @@ api::core::LoadBalancerStatus status_with(const std::vector<const BalancingNode*
     return out;
 }
 
+// "" if nothing else had a port of the Service on the Node before the Service was published there.
+std::string node_port_conflict(const Service& service, const std::set<api::AddressPort>& published,
+                               const BalancingNode& node, const ExternalUsers& external) {
+    for (const auto& port : service.spec().ports()) {
+        const std::string name = port_name(port.protocol(), port.port());
+        if (std::ranges::any_of(node.addresses, [&](const auto& ip) {
+                return published.contains({ip, name});
+            }))
+            continue;
+        if (node.used_ports.contains(name))
+            return fmt::format("A program or a hostPort uses the port {} on the Node {}.", name,
+                               node.name);
+        for (const std::string& ip : node.addresses)
+            for (auto [user, end] = external.equal_range({ip, name}); user != end; ++user)
+                if (user->second != api::key_of(service))
+                    return fmt::format("The Service {} has the port {} at its external IP {}.",
+                                       user->second, name, ip);
+    }
+    return "";
+}
+
 BalancerDecision choose_addresses(const BalancedService& input,
-                                  const std::vector<BalancingNode>& nodes) {
+                                  const std::vector<BalancingNode>& nodes,
+                                  const ExternalUsers& external) {
     const Service& service = *input.service;
+    const std::set<api::AddressPort> published = api::published_ports(service);
     std::vector<const BalancingNode*> usable;
     std::string conflict;  // of the first Node that has one
     for (const BalancingNode& node : nodes) {
         if (std::ranges::none_of(node.addresses,
                                  [&](const auto& ip) { return suits_service(ip, service); }))
             continue;
-        const auto& ports = service.spec().ports();
-        const auto used = std::ranges::find_if(ports, [&](const auto& port) {
-            return node.used_ports.contains(port_name(port.protocol(), port.port()));
-        });
-        if (used == ports.end())
-            usable.push_back(&node);
-        else if (conflict.empty())
-            conflict = fmt::format("A program or a hostPort uses the port {} on the Node {}.",
-                                   port_name(used->protocol(), used->port()), node.name);
+        const std::string problem = node_port_conflict(service, published, node, external);
+        if (problem.empty()) usable.push_back(&node);
+        if (conflict.empty()) conflict = problem;
     }
     if (usable.empty() && !conflict.empty()) return {input.service, {}, "PortConflict", conflict};
     if (usable.empty())
@@ -127,31 +122,33 @@ BalancerDecision choose_addresses(const BalancedService& input,
 
 }  // namespace
 
-std::string port_name(std::string_view protocol, int port) {
-    return fmt::format("{}/{}", protocol, port);
-}
-
 std::vector<BalancerDecision> plan_load_balancers(std::vector<BalancedService> services,
                                                   std::vector<BalancingNode> nodes,
                                                   const LoadBalancerOptions& options) {
     std::ranges::sort(nodes, {}, &BalancingNode::name);
     std::ranges::sort(services, {}, [](const BalancedService& one) {
-        return std::tuple(!has_published_its_ports(*one.service),
-                          one.service->metadata().creationtimestamp().seconds(),
+        return std::tuple(one.service->metadata().creationtimestamp().seconds(),
                           api::key_of(*one.service));
     });
-    std::vector<BalancerDecision> out;
     PortHolders holders;
+    ExternalUsers external;
+    for (const BalancedService& input : services) {
+        for (const api::AddressPort& one : api::published_ports(*input.service))
+            holders.emplace(one.port, api::key_of(*input.service));
+        for (const api::AddressPort& one : api::external_ports(*input.service))
+            external.emplace(one, api::key_of(*input.service));
+    }
+    std::vector<BalancerDecision> out;
     for (const BalancedService& input : services) {
         const Service& service = *input.service;
-        if (!options.publishes || !wants_node_addresses(service)) {
+        if (!options.publishes || !api::wants_node_addresses(service)) {
             out.push_back({input.service, service.status().loadbalancer(), "", ""});
-            if (has_own_addresses(service)) out.back().status.Clear();
+            if (api::has_node_addresses(service)) out.back().status.Clear();
             continue;
         }
         const std::string conflict = cluster_port_conflict(service, holders, options);
         out.push_back(conflict.empty()
-                          ? choose_addresses(input, nodes)
+                          ? choose_addresses(input, nodes, external)
                           : BalancerDecision{input.service, {}, "PortConflict", conflict});
         if (out.back().status.ingress().empty()) continue;
         for (const auto& port : service.spec().ports())

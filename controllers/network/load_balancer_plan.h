@@ -1,20 +1,18 @@
 #pragma once
 // Which Node addresses each LoadBalancer Service gets. kube-proxy serves a Service's ports at the
 // addresses in its status, ahead of any program on that host. So a port belongs to one Service in
-// the whole cluster, and a Node that uses the port itself is left out. Pure.
+// the whole cluster, and a Node that has used the port first is left out. Pure.
 
 #include <set>
 #include <string>
 #include <vector>
 
 #include "api/object.h"
-#include "api/proto/core_v1_service.pb.h"
+#include "api/published_ports.h"
 #include "controllers/network/load_balancer_options.h"
 
 namespace controllers {
 
-// The condition of each Service that the controller has taken on. If it is False, it says why.
-inline constexpr const char* kNodeAddressesCondition = "coxswain/NodeAddresses";
 // Of one IP family, in one Service's status.
 inline constexpr std::size_t kMaxPublishedAddresses = 16;
 
@@ -22,7 +20,7 @@ struct BalancingNode {
     std::string name;
     std::vector<std::string> addresses;
     bool is_ready = false;
-    std::set<std::string> used_ports;  // as port_name() writes them
+    std::set<std::string> used_ports;  // as api::port_name() writes them
 
     bool operator==(const BalancingNode&) const = default;
 };
@@ -39,11 +37,9 @@ struct BalancerDecision {
     std::string message;
 };
 
-// Such as "TCP/80".
-std::string port_name(std::string_view protocol, int port);
-
-// One decision for each Service. The Service that has a port in its status keeps it, and otherwise
-// the oldest gets it. Addresses that another controller has written stay.
+// One decision for each Service, which includes those that only have externalIPs. The Service that
+// has a port in its status keeps it, whoever else wants it, and otherwise the oldest gets it.
+// Addresses that another controller has written stay.
 std::vector<BalancerDecision> plan_load_balancers(std::vector<BalancedService> services,
                                                   std::vector<BalancingNode> nodes,
                                                   const LoadBalancerOptions& options);

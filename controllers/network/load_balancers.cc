@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <map>
 #include <optional>
-#include <sstream>
 
 #include "api/conditions.h"
 #include "api/proto/core_v1_node.pb.h"
@@ -11,17 +10,21 @@
 #include "api/proto/discovery_v1.pb.h"
 #include "api/util.h"
 #include "api/worker_names.h"
+#include "base/clock.h"
 #include "controllers/network/load_balancer_plan.h"
 
 namespace controllers {
 namespace {
 
+using api::kNodeAddressesCondition;
 using api::core::Service;
 
 // The Services compete for ports, so one key stands for all of them.
 constexpr const char* kAllBalancers = "all";
 constexpr std::string_view kByBalancing = "balancing", kByHostPort = "hostPort",
                            kBySliceOwner = "sliceOwner";
+// A program or a pod that restarts must not lose its port to a Service that waits for it.
+constexpr base::Millis kPortLinger = std::chrono::minutes(1);
 
 bool is_node_addresses_condition(const api::meta::Condition& condition) {
     return condition.type() == kNodeAddressesCondition;
@@ -29,24 +32,15 @@ bool is_node_addresses_condition(const api::meta::Condition& condition) {
 
 std::vector<std::string> balancing_key_of(const api::Message& object) {
     const auto& service = api::as<Service>(object);
-    if (service.spec().type() == "LoadBalancer" ||
+    if (service.spec().type() == "LoadBalancer" || !service.spec().externalips().empty() ||
         std::ranges::any_of(service.status().conditions(), is_node_addresses_condition))
         return {kAllBalancers};
     return {};
 }
 
-// Of a pod that is on a Node, and has not ended.
-std::vector<std::string> host_ports_in_use(const api::Message& object) {
-    const auto& pod = api::as<api::core::Pod>(object);
-    std::set<std::string> out;
-    if (pod.spec().nodename().empty() || pod.status().phase() == "Succeeded" ||
-        pod.status().phase() == "Failed")
-        return {};
-    for (const auto* containers : {&pod.spec().containers(), &pod.spec().initcontainers()})
-        for (const auto& container : *containers)
-            for (const auto& port : container.ports())
-                if (port.hostport() != 0) out.insert(port_name(port.protocol(), port.hostport()));
-    return {out.begin(), out.end()};
+std::vector<std::string> host_ports_in_use(const api::Message& pod) {
+    const std::set<std::string> ports = api::host_ports(api::as<api::core::Pod>(pod));
+    return {ports.begin(), ports.end()};
 }
 
 std::vector<std::string> slice_owner_key(const api::Message& slice) {
@@ -60,17 +54,11 @@ std::optional<BalancingNode> balancing_node_of(const api::ObjectPtr& object) {
         node->metadata().labels().contains(
             "node.kubernetes.io/exclude-from-external-load-balancers"))
         return std::nullopt;
-    BalancingNode out{.name = node->metadata().name()};
-    for (const auto& address : node->status().addresses())
-        if (address.type() == "InternalIP" || address.type() == "ExternalIP")
-            out.addresses.push_back(address.address());
-    out.is_ready = std::ranges::any_of(node->status().conditions(), [](const auto& one) {
+    const bool is_ready = std::ranges::any_of(node->status().conditions(), [](const auto& one) {
         return one.type() == "Ready" && one.status() == "True";
     });
-    std::istringstream ports{std::string(api::annotation(*node, api::kHostPorts))};
-    for (std::string port; ports >> port;)
-        out.used_ports.insert(port);
-    return out;
+    return BalancingNode{node->metadata().name(), api::node_addresses(*node), is_ready,
+                         api::listening_ports(*node)};
 }
 
 // Null if the Service needs no change.
@@ -138,30 +126,54 @@ class LoadBalancers final : public api::Controller {
         return out;
     }
 
+    void add_lingering_ports(const std::set<std::string>& wanted,
+                             std::vector<BalancingNode>* nodes) {
+        const auto previous = std::exchange(port_uses_, {});
+        const base::SteadyTime now = base::steady_now();
+        for (BalancingNode& node : *nodes) {
+            PortUses& uses = port_uses_[node.name];
+            for (const std::string& port : node.used_ports)
+                if (wanted.contains(port)) uses[port] = base::SteadyTime::max();
+            const auto before = previous.find(node.name);
+            if (before == previous.end()) continue;
+            for (const auto& [port, end] : before->second) {
+                if (end <= now || !node.used_ports.insert(port).second) continue;
+                uses[port] = std::min<base::SteadyTime>(end, now + kPortLinger);
+                queue().add_after(kAllBalancers, std::chrono::ceil<base::Millis>(uses[port] - now));
+            }
+        }
+    }
+
     std::vector<BalancerDecision> plan() {
         std::vector<BalancedService> services;
         std::map<std::string, std::set<std::string>> host_ports;  // by Node
+        std::set<std::string> wanted;
         local_services_.clear();
         for (const auto& object : services_.by_index(kByBalancing, kAllBalancers)) {
             BalancedService& one = services.emplace_back(BalancedService{api::as<Service>(object)});
-            if (!options_.publishes) continue;
+            if (!options_.publishes || !api::wants_node_addresses(*one.service)) continue;
             if (one.service->spec().externaltrafficpolicy() == "Local") {
                 local_services_.insert(api::key_of(*object));
                 one.endpoint_nodes = endpoint_nodes(api::key_of(*object));
             }
             for (const auto& port : one.service->spec().ports()) {
-                const std::string name = port_name(port.protocol(), port.port());
+                const std::string name = api::port_name(port.protocol(), port.port());
+                wanted.insert(name);
                 for (const auto& pod : pods_.by_index(kByHostPort, name))
                     host_ports[api::as<api::core::Pod>(*pod).spec().nodename()].insert(name);
             }
         }
-        if (services.empty()) return {};
+        if (services.empty()) {
+            port_uses_.clear();
+            return {};
+        }
         std::vector<BalancingNode> nodes;
         for (const auto& object : nodes_.list())
             if (auto node = balancing_node_of(object)) {
                 node->used_ports.merge(host_ports[node->name]);
                 nodes.push_back(std::move(*node));
             }
+        add_lingering_ports(wanted, &nodes);
         return plan_load_balancers(std::move(services), std::move(nodes), options_);
     }
 
@@ -195,6 +207,9 @@ class LoadBalancers final : public api::Controller {
     api::Informer& pods_;
     api::Informer& slices_;
     std::set<std::string> local_services_;  // the keys of those with the traffic policy Local
+    // Until when each port that a Service wants counts as used, by Node.
+    using PortUses = std::map<std::string, base::SteadyTime>;
+    std::map<std::string, PortUses> port_uses_;
 };
 
 }  // namespace

@@ -72,7 +72,7 @@ base::Status read_identity(const std::string& text, const std::string& file, Con
     TRY(Settings settings, !whole && part && !part->entries.empty() ? part : whole);
     std::erase_if(settings.entries, [&](const Setting& one) { return is_other(one.key); });
     TRY_VOID(reader.add_file(settings, file));
-    TRY_VOID(reader.apply());
+    TRY_VOID(reader.finish());
     return reader.config.lifetimes.check();
 }
 
@@ -182,7 +182,7 @@ base::Result<Spec> MasterHost::settings() const {
 base::Result<Config> MasterHost::config() const {
     ConfigReader reader;
     TRY_VOID(reader.add_config_file(config_file()));
-    TRY_VOID(reader.apply());
+    TRY_VOID(reader.finish());
     return std::move(reader.config);
 }
 

@@ -81,12 +81,13 @@ constexpr const char* kWorkerPermissions = R"(
   subjects: [{kind: ServiceAccount, namespace: kube-system, name: persistent-volume-binder}]
 )";
 
-// kube-router must know the labels and the address of each pod that a policy may select.
+// kube-router must know the labels and the address of each pod that a policy may select. That is
+// all that the subresource shows (apiserver/http/pod_network.h).
 constexpr const char* kPolicyPermissions = R"(
 /apis/rbac.authorization.k8s.io/v1/clusterroles/coxswain:network-policy:
   kind: ClusterRole
   rules:
-  - {verbs: [list, watch], apiGroups: [""], resources: [pods]}
+  - {verbs: [list, watch], apiGroups: [""], resources: [pods/network]}
   - {verbs: [list, watch], apiGroups: [networking.k8s.io], resources: [networkpolicies]}
 /apis/rbac.authorization.k8s.io/v1/clusterrolebindings/coxswain:network-policy:
   kind: ClusterRoleBinding
@@ -116,7 +117,7 @@ constexpr const char* kPolicyWarning = R"(
         operations: [CREATE, UPDATE]
     validations:
     - expression: "false"
-      message: 'NetworkPolicy is not enforced until you set "network-policy: true"'
+      message: 'NetworkPolicy is not enforced, because the cluster has "network-policy: false"'
 /apis/admissionregistration.k8s.io/v1/validatingadmissionpolicybindings/coxswain-network-policy:
   kind: ValidatingAdmissionPolicyBinding
   spec: {policyName: coxswain-network-policy, validationActions: [Warn]}
@@ -209,6 +210,16 @@ base::Status ClusterProfile::check() const {
                 "\"pod-network: flannel\" needs one IPv4 CIDR in cluster-cidr and in "
                 "service-cluster-ip-range. For IPv6, use \"pod-network: external\"");
     return {};
+}
+
+void add_pod_network_defaults(const Spec& current, bool is_adopted, Spec* wanted) {
+    if (!wanted->contains(kPodNetworkKey)) return;
+    const auto add = [&](const std::string& key, const char* value, bool suits_new_network) {
+        if (current.contains(kPodNetworkKey) ? current.contains(key) : suits_new_network)
+            wanted->try_emplace(key, std::vector<std::string>{value});
+    };
+    add("node-port-addresses", "0.0.0.0/0", true);
+    add("service-load-balancer", "true", !is_adopted);
 }
 
 base::Result<ClusterProfile> profile_of(const Config& config) {

@@ -13,8 +13,7 @@ namespace tools {
 inline constexpr const char* kFlannel = "flannel";
 
 // Raise it with each change of the objects beside the ConfigMap, so that an upgrade publishes them.
-// Since 1, nodes may get PVs, and CoreDNS has permissions of its own.
-inline constexpr int kProfileRevision = 1;
+inline constexpr int kProfileRevision = 2;
 
 struct ClusterProfile {
     std::string pod_network;
@@ -43,6 +42,11 @@ BOOST_DESCRIBE_STRUCT(ClusterProfile, (),
                       (pod_network, pod_cidr, service_cidr, dns_address, domain, minor, servers, ca,
                        issuer, node_port_addresses, revision, balances_services,
                        enforces_network_policy, has_registries, registries))
+
+// Adds to `wanted` the settings that come with a pod network, unless it has them. `current` is the
+// specification that it replaces, or empty. They open ports, so a cluster that already has a pod
+// network without them does not get them, and one that `is_adopted` publishes no Service. Pure.
+void add_pod_network_defaults(const Spec& current, bool is_adopted, Spec* wanted);
 
 // The part that follows from a config.yaml. Without pod-network, the error says how to set it.
 // Pure.

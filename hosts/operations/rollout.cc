@@ -11,6 +11,7 @@
 #include "hosts/balancer/vip.h"
 #include "hosts/node/host_api.h"
 #include "hosts/node/host_store.h"
+#include "hosts/objects/cluster_profile.h"
 #include "hosts/operations/plan.h"
 #include "hosts/operations/upgrade.h"
 #include "hosts/settings/hazards.h"
@@ -42,6 +43,7 @@ base::Status read_wanted(const MasterHost& host, const RolloutOptions& options, 
                   .restarts_all = options.restarts_all};
     if (options.file.empty()) return {};
     TRY(in->wanted.to, read_spec(options.file, options.text));
+    add_pod_network_defaults(in->stored.spec, in->is_adopted, &in->wanted.to);
     in->wanted.source +=
         ":" + net::percent_encode(std::filesystem::absolute(options.file).string());
     boost::replace_all(in->wanted.source, "%2F", "/");

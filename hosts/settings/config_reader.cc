@@ -94,10 +94,17 @@ base::Status ConfigReader::add_spec(const Spec& spec, const std::string& source)
     return add_file(file, source);
 }
 
+base::Status ConfigReader::finish() {
+    TRY_VOID(apply());
+    if (!given().contains("network-policy"))
+        config.workers.enforces_network_policy = config.store.pod_network == "flannel";
+    return {};
+}
+
 base::Result<Config> config_of(const Spec& settings, const std::string& source) {
     ConfigReader reader;
     TRY_VOID(reader.add_spec(settings, source));
-    TRY_VOID(reader.apply());
+    TRY_VOID(reader.finish());
     return std::move(reader.config);
 }
 
@@ -109,14 +116,14 @@ base::Result<Config> config_of_lines(const std::vector<std::string>& lines) {
 base::Result<Config> parse_config(std::string_view text, const std::string& source) {
     ConfigReader reader;
     TRY_VOID(reader.add_text(text, source));
-    TRY_VOID(reader.apply());
+    TRY_VOID(reader.finish());
     return std::move(reader.config);
 }
 
 base::Status check_settings_text(std::string_view text, const std::string& source) {
     ConfigReader reader(subcommand::kServer, "server");
     TRY_VOID(reader.add_text(text, source));
-    return reader.apply();
+    return reader.finish();
 }
 
 }  // namespace tools

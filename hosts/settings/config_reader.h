@@ -9,7 +9,7 @@
 namespace tools {
 
 struct ReadConfig {
-    Config config;  // complete after apply()
+    Config config;  // complete after finish()
 };
 
 class ConfigReader : public ReadConfig, public SettingReader {
@@ -26,6 +26,8 @@ class ConfigReader : public ReadConfig, public SettingReader {
     // Adds the text of a config.yaml or of a specification, except for its files.
     base::Status add_text(std::string_view text, const std::string& source);
     base::Status add_spec(const Spec& spec, const std::string& source);
+    // Fills `config`, including the defaults that follow from other settings.
+    base::Status finish();
 
   private:
     base::Status add_server_config(const std::string& path);

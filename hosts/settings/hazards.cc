@@ -16,7 +16,7 @@ namespace {
 base::Status read_in_effect(Spec spec, ConfigReader& reader) {
     spec.merge(resolve_spec(spec, {}));
     TRY_VOID(reader.add_spec(spec, "the specification"));
-    TRY_VOID(reader.apply());
+    TRY_VOID(reader.finish());
     ApiConfig& api = reader.config.api;
     if (api.api_audiences.empty()) api.api_audiences = api.service_account_issuers;
     return {};

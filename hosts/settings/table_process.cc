@@ -96,23 +96,19 @@ void declare_process(Config& c, SettingGroups& table) {
          {.commands = kServer, .harm = "cuts off the pods of coxctl's workers. Drain those first"}},
         {"node-port-addresses",
          list(c.store.node_port_addresses),
-         "CIDRs of the addresses at which coxctl's workers serve NodePorts. Default: only the "
-         "Node's address. coxctl init --worker sets 0.0.0.0/0.",
+         "CIDRs of the addresses at which coxctl's workers serve NodePorts. Without any, only "
+         "the Node's address. A specification that chooses a pod-network gets 0.0.0.0/0.",
          {.commands = kServer, .scope = Scope::kCluster}},
         {"service-load-balancer",
          toggle(c.workers.balances_services),
          "Give each LoadBalancer Service without a loadBalancerClass the addresses of coxctl's "
-         "workers. Turn it off for MetalLB or a cloud. coxctl init --worker turns it on.",
-         {.commands = kServer,
-          .harm = "withdraws the addresses of LoadBalancer Services. To keep it, start from the "
-                  "output of coxctl config get"}},
+         "workers. Turn it off for MetalLB or a cloud. A specification that chooses a pod-network "
+         "gets true.",
+         {.commands = kServer, .harm = "withdraws the addresses of LoadBalancer Services"}},
         {"network-policy",
          toggle(c.workers.enforces_network_policy),
-         "Enforce NetworkPolicy with \"pod-network: flannel\". Nodes may then list all pods. "
-         "coxctl init --worker turns it on.",
-         {.commands = kServer,
-          .harm = "opens the pods that policies isolate. To keep it, start from the output of "
-                  "coxctl config get"}},
+         "Enforce NetworkPolicy. It needs \"pod-network: flannel\", and is then on by default.",
+         {.commands = kServer, .harm = "opens the pods that policies isolate"}},
         {"registries",
          path(c.workers.registries),
          "File of the specification, as $FILES/NAME, with the mirrors, credentials and CAs of the "

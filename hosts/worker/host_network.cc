@@ -15,6 +15,7 @@
 #include "base/file.h"
 #include "hosts/system/own_address.h"
 #include "hosts/upstream_flags/table.h"
+#include "hosts/worker/filter_rules.h"
 #include "hosts/worker/supervisor.h"
 
 namespace tools {
@@ -67,7 +68,8 @@ void remove_built_in_network(const WorkerView& view) {
     const std::string ip = view.host.program("ip");
     (void)run_tool({ip, "address", "delete", view.cluster.dns_address + "/32", "dev", "lo"});
     (void)run_tool({ip, "link", "delete", kVxlanInterface});
-    for (const std::string table : {"ip coxswain", "ip flannel-ipv4", "ip6 flannel-ipv6"})
+    for (const std::string table :
+         {"ip coxswain", kGateTable, "ip flannel-ipv4", "ip6 flannel-ipv6"})
         (void)run_tool({view.host.program("nft"), "delete table " + table});
     (void)remove_policy_rules(view.host);
     // The same rules may be the operator's.
@@ -104,17 +106,27 @@ base::Status probe_service_rules(const HostFacts& host) {
 
 base::Status probe_policy_rules(const HostFacts& host) {
     const auto chain = run_tool(
-        {host.program("nft"), fmt::format("list chain ip {} KUBE-ROUTER-FORWARD", kPolicyTable)});
+        {host.program("nft"), fmt::format("list chain {} KUBE-ROUTER-FORWARD", kPolicyTable)});
     // The chain is empty until the first sync has ended.
     if (chain && chain->find("jump KUBE-NWPLCY-TAIL") != chain->npos) return {};
     return base::unavailable(
-        "NetworkPolicy is not enforced, because kube-router has no rules. Read " +
+        "kube-router has written no rules for NetworkPolicy, so new pods have no network. Read " +
         worker_file("kube-router/log") + ".");
 }
 
+base::Status probe_policy_sync(bool has_rules) {
+    const auto failures = base::read_file(kPolicyFailures);
+    if (failures && !failures->empty())
+        return base::unavailable("kube-router cannot program NetworkPolicy: " + *failures);
+    if (failures || !has_rules) return {};
+    return base::unavailable(
+        "kube-router has not admitted any pod, so new pods have no network. It must be the one of "
+        "the package coxswain-node that was released with this coxctl.");
+}
+
 base::Status remove_policy_rules(const HostFacts& host) {
-    TRY_VOID(run_tool(
-        {host.program("nft"), fmt::format("add table ip {0}; delete table ip {0}", kPolicyTable)}));
+    TRY_VOID(run_tool({host.program("nft"), table_removal(kPolicyTable)}));
+    ::unlink(kPolicyFailures);
     return {};
 }
 

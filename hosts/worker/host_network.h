@@ -24,7 +24,9 @@ base::Status tune_vxlan();
 base::Status probe_service_rules(const HostFacts& host);
 // Whether kube-router has written its rules.
 base::Status probe_policy_rules(const HostFacts& host);
-// They outlast kube-router, so that its restart opens nothing.
+// Whether its last sync has programmed every policy. `has_rules` is the result of that probe.
+base::Status probe_policy_sync(bool has_rules);
+// The rules outlast kube-router, so that its restart opens nothing.
 base::Status remove_policy_rules(const HostFacts& host);
 // Whether this host's CoreDNS resolves the Service kubernetes.
 base::Status probe_dns(const ClusterProfile& cluster);

@@ -2,6 +2,8 @@
 sources += files(
   'balancer.cc',
   'dial_gate.cc',
+  'filter_rules.cc',
+  'filter_watch.cc',
   'host_facts.cc',
   'host_network.cc',
   'host_ports.cc',

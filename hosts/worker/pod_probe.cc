@@ -15,6 +15,7 @@
 #include "api/codec/json.h"
 #include "base/program.h"
 #include "hosts/system/network_probes.h"
+#include "hosts/worker/filter_rules.h"
 #include "hosts/worker/host_network.h"
 #include "hosts/worker/supervisor.h"
 
@@ -83,6 +84,8 @@ base::Status PodProbe::attach(const HostFacts& host, std::size_t index) {
     // An earlier process has left its address allocated.
     TRY_VOID(call("DEL"));
     TRY(const auto result, call("ADD"));
+    TRY_VOID(run_tool({host.program("ip"), "link", "set", string_at(result, "/interfaces/0/name"),
+                       "group", std::to_string(kProbeDeviceGroup)}));
     const std::string cidr = string_at(result, "/ips/0/address");
     sandbox.address = cidr.substr(0, cidr.find('/'));
     return {};

@@ -277,16 +277,16 @@ ProgramPlan plan_flannel(const WorkerView& view) {
         {worker_file("pki")}};
 }
 
-// Upstream's program takes these flags too. Policies do not apply to what pods send to their own
-// host at a cluster IP, so DNS always works.
+// Policies do not apply to DNS at the address that it takes for the range of Services.
 ProgramPlan plan_kube_router(const WorkerView& view) {
-    return {"kube-router",
-            {view.host.program("kube-router"), "--run-router=false", "--run-service-proxy=false",
-             "--use-nftables-for-netpol", "--kubeconfig=" + worker_file("pki/kubeconfig"),
-             "--hostname-override=" + view.config.name,
-             "--service-cluster-ip-range=" + view.cluster.service_cidr},
-            "",
-            {worker_file("pki")}};
+    return {
+        "kube-router",
+        {"env", std::string("FAILURES_FILE=") + kPolicyFailures, view.host.program("kube-router"),
+         "--run-router=false", "--run-service-proxy=false", "--use-nftables-for-netpol",
+         "--kubeconfig=" + worker_file("pki/kubeconfig"), "--hostname-override=" + view.config.name,
+         "--service-cluster-ip-range=" + view.cluster.dns_address + "/32"},
+        "",
+        {worker_file("pki")}};
 }
 
 std::string worker_kubeconfig(const std::string& directory, Entrance entrance) {

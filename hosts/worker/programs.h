@@ -38,7 +38,9 @@ ProgramPlan plan_coredns(const WorkerView& view);
 ProgramPlan plan_flannel(const WorkerView& view);
 // Only its NetworkPolicy controller, which keeps its rules in the nftables table kPolicyTable.
 ProgramPlan plan_kube_router(const WorkerView& view);
-inline constexpr const char* kPolicyTable = "kube-router-filter-ipv4";
+inline constexpr const char* kPolicyTable = "ip kube-router-filter-ipv4";
+// After each sync, kube-router's wrapper writes here what it could not program.
+inline constexpr const char* kPolicyFailures = "/run/coxswain-worker/policy-failures";
 // In kWorkerState: the directory for registry_files().
 inline constexpr const char* kRegistryFiles = "containerd/certs.d";
 

@@ -14,6 +14,7 @@
 #include "hosts/system/progress.h"
 #include "hosts/system/remove_tree.h"
 #include "hosts/worker/balancer.h"
+#include "hosts/worker/filter_watch.h"
 #include "hosts/worker/host_network.h"
 #include "hosts/worker/node_credentials.h"
 #include "hosts/worker/pod_probe.h"
@@ -72,13 +73,15 @@ class WorkerService {
             step("cluster", 5s, [this] { return follow_cluster(); });
             step("certificates", 60s, [this] { return renew_node_certificates(view_); });
             const bool has_network = step("network", 30s, [this] { return set_up_network(view_); });
-            run_kubelet();
+            if (step("filter", filter_->guards_services() ? 3s : 0s,
+                     [this] { return filter_->keep(view_); }))
+                run_kubelet();
             step("node", 5s, [this] { return follow_node(); });
             // A kubelet registers its Node only once.
             if (lacks_node_) repair("node", 60s, [this] { return supervisor_.stop("kubelet"); });
             step("reserve", 5s, [] { return keep_runtime_reserve(worker_file("reserve")); });
             step("disk", 15s, [this] { return check_volume_space(node_, api::kLocalVolumes); });
-            if (!node_.is_null() && run(plan_kube_proxy(view_)))
+            if (!node_.is_null() && filter_->guards_services() && run(plan_kube_proxy(view_)))
                 step("services", 10s, [this] { return keep_service_rules(); });
             if (!node_.is_null()) step("ports", 5s, [this] { return report_ports(); });
             run_network_policy();
@@ -234,32 +237,22 @@ class WorkerService {
 
     // kube-router runs only while a policy exists. Without the API, its last rules stay.
     void run_network_policy() {
-        step("policies", 5s, [this] { return find_policies(); });
-        if (!needs_policy_rules_ || node_.is_null() || !run(plan_kube_router(view_))) return;
-        step("policy-rules", 5s, [this] { return probe_policy_rules(view_.host); });
+        const std::optional<bool> has_policies = filter_->has_policies();
+        if (has_policies == false) step("policies", 0s, [this] { return end_network_policy(); });
+        if (has_policies != true || node_.is_null() || !run(plan_kube_router(view_))) return;
+        const bool has_rules =
+            step("policy-rules", 5s, [this] { return probe_policy_rules(view_.host); });
+        step("policies", 0s, [&] { return probe_policy_sync(has_rules); });
         // After a reload of the host's firewall, only a new process creates the table again.
-        if (steps_["policy-rules"].problem.empty()) has_policy_rules_ = true;
+        if (has_rules) has_policy_rules_ = true;
         repair("policy-rules", has_policy_rules_ ? 0s : 60s, [this] {
             has_policy_rules_ = false;
             return supervisor_.stop("kube-router");
         });
     }
 
-    base::Status find_policies() {
-        const auto now = std::chrono::steady_clock::now();
-        if (view_.cluster.enforces_network_policy) {
-            const auto list =
-                node_api().call("GET", "/apis/networking.k8s.io/v1/networkpolicies?limit=1");
-            // Without the API, another step says so.
-            if (!list) return steps_["cluster"].problem.empty() ? list.error() : base::Status();
-            if (!array_at(*list, "/items").empty()) {
-                needs_policy_rules_ = true;
-                policy_seen_ = now;
-            }
-            // A policy that is deleted and created again takes effect at once.
-            if (needs_policy_rules_ && now < policy_seen_ + 20s) return {};
-        }
-        needs_policy_rules_ = has_policy_rules_ = false;
+    base::Status end_network_policy() {
+        has_policy_rules_ = false;
         for (const char* name : {"kube-router", "policy-rules"})
             steps_.erase(name);
         // Only kube-router's plan creates this, so the rules of an operator's kube-router stay.
@@ -406,13 +399,12 @@ class WorkerService {
     json::array peers_;             // some other Nodes
     std::string page_, next_page_;  // the continue tokens before and after those
     ImageImporter images_;
+    std::unique_ptr<FilterWatch> filter_ = FilterWatch::start();
     std::unique_ptr<PodProbe> probe_;
     bool lacks_node_ = false;
     bool has_had_peer_ = false;
     bool has_service_rules_ = false;
-    bool needs_policy_rules_ = false;
     bool has_policy_rules_ = false;  // since kube-router's last start
-    base::SteadyTime policy_seen_;
 };
 
 // Returns whether the executable has been replaced.
@@ -423,7 +415,8 @@ base::Result<bool> serve_until_stopped(const std::string& program) {
     TRY(const auto balancer, LoopbackBalancer::start(kBalancerPort, node_api().tls));
     WorkerService service(*balancer, std::move(cluster));
     for (const std::string stamp = stamp_of(program); g_is_interrupted == 0;) {
-        while (::waitpid(-1, nullptr, WNOHANG) > 0) {
+        // Other threads wait for their own children.
+        while (::waitpid(-1, nullptr, WNOHANG | __WNOTHREAD) > 0) {
         }
         if (stamp_of(program) != stamp && run_tool({program, "worker", "--help"})) return true;
         ::usleep(useconds_t(std::chrono::microseconds(service.update()).count()));

@@ -19,6 +19,7 @@
 #include "hosts/system/progress.h"
 #include "hosts/system/remove_tree.h"
 #include "hosts/system/retry.h"
+#include "hosts/worker/filter_rules.h"
 #include "hosts/worker/host_network.h"
 #include "hosts/worker/node_credentials.h"
 #include "hosts/worker/runtime.h"
@@ -279,6 +280,7 @@ base::Status remove_worker(const WorkerRemoval& options) {
     }
     unlink_default_runtime();
     if (view.cluster.is_built_in()) remove_built_in_network(view);
+    (void)run_tool({view.host.program("nft"), table_removal(kSourceRangeTable)});
     for (const std::string family : {"ip", "ip6"})
         for (const char* table : {" kube-proxy", " cni_hostport"})
             (void)run_tool({view.host.program("nft"), "delete table " + family + table});

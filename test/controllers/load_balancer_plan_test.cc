@@ -40,7 +40,7 @@ class LoadBalancerPlan : public ::testing::Test {
             *status->mutable_loadbalancer() = decision.status;
             status->clear_conditions();
             if (!decision.reason.empty()) {
-                status->add_conditions()->set_type(kNodeAddressesCondition);
+                status->add_conditions()->set_type(api::kNodeAddressesCondition);
                 status->mutable_conditions(0)->set_status(decision.reason == "Published" ? "True"
                                                                                          : "False");
             }
@@ -91,6 +91,28 @@ TEST_F(LoadBalancerPlan, AnOlderServiceCannotTakeAPublishedPort) {
     add_port(old, "TCP", 80);
     EXPECT_EQ(outcome("old"), "PortConflict");
     EXPECT_EQ(outcome("new"), "192.0.2.1 192.0.2.2");
+}
+
+TEST_F(LoadBalancerPlan, AddingAFreePortGivesUpNoOther) {
+    auto& waiting = add("waiting", 81);
+    auto& live = add("live", 80);
+    outcome("live");
+    waiting.mutable_spec()->mutable_ports(0)->set_port(80);
+    EXPECT_EQ(outcome("waiting"), "PortConflict");
+    add_port(live, "TCP", 443);
+    EXPECT_EQ(outcome("live"), "192.0.2.1 192.0.2.2");
+    EXPECT_EQ(outcome("waiting"), "PortConflict");
+}
+
+TEST_F(LoadBalancerPlan, WhoeverHadAPortFirstKeepsIt) {
+    auto* external = add("external", 80).mutable_spec();
+    external->set_type("ClusterIP");
+    external->add_externalips("192.0.2.1");
+    add("web", 80).mutable_spec()->add_externalips("192.0.2.2");
+    EXPECT_EQ(outcome("web"), "192.0.2.2");
+    external->add_externalips("192.0.2.2");
+    nodes_[0].used_ports.insert("TCP/80");
+    EXPECT_EQ(outcome("web"), "192.0.2.2");
 }
 
 TEST_F(LoadBalancerPlan, LeavesTheHostsAndTheClusterTheirPorts) {

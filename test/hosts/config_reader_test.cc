@@ -113,7 +113,7 @@ TEST(ConfigReader, EmptyValuesOfAStoredSpecificationKeepTheirMeaning) {
         TRY_VOID(base::write_file_atomic(file, "host-dir: " + *directory + "\n" + lines));
         ConfigReader reader(subcommand::kServer, "server");
         TRY_VOID(reader.add_config_file(file));
-        TRY_VOID(reader.apply());
+        TRY_VOID(reader.finish());
         return std::move(reader.config);
     };
     const auto config =

@@ -2,6 +2,7 @@
 """coxctl's workers, one at a time, with the node programs of Debian and conda-forge."""
 
 import http.server
+import json
 import os
 import socketserver
 import sys
@@ -95,10 +96,15 @@ def init_ends_with_a_ready_node() -> None:
     equal(first.kubectl("get", "nodes", "--no-headers").split()[:3], ["a", "Ready", "control-plane"])
 
 
-def a_policy_that_no_program_enforces_is_reported() -> None:
+def a_policy_that_no_program_enforces_fails_closed() -> None:
     equal("enforced" in first.create_object("networking.k8s.io/v1", "NetworkPolicy", "p", spec={}), False)
     first.await_doctor("On a: kube-router is missing")
+    first.serve("new")
+    reach_api = "exec", "new", "--", "nc", "-w1", "10.96.0.1", 443, "-e", "true"
+    equal(first.kubectl(*reach_api, check=False)[0], 1)
     first.kubectl("delete", "networkpolicy", "p")
+    eventually("the new pod has its network", lambda: first.kubectl(*reach_api) == "", 30, 0.2)
+    first.kubectl("delete", "pod/new", "service/new", "--now")
 
 
 def snapshot_list_shows_local_files() -> None:
@@ -136,7 +142,31 @@ def a_load_balancer_gets_a_free_port_of_the_node() -> None:
     eventually("it is served", lambda: run("curl", "-s", "--noproxy", "*", f"{first.address}:81") == "web\n", 60)
     for port in 80, 10256:  # the pod's hostPort, and kube-proxy's health check
         first.kubectl("wait", f"service/p{port}", "--for=jsonpath={.status.conditions[0].reason}=PortConflict")
-    first.kubectl("delete", "service", "p81", "p80", "p10256")
+    first.kubectl("delete", "service", "p80", "p10256")
+
+
+def source_ranges_hold_for_every_way_into_a_service() -> None:
+    first.kubectl("patch", "service/p81", "-p", '{"spec": {"externalIPs": ["10.77.9.9"]}}')
+    cluster_ip, node_port = (first.field(f".spec.{name}", "service/p81") for name in ("clusterIP", "ports[0].nodePort"))
+    first.sh("ip address add 10.77.9.1/32 dev eth0")
+    for network in "10.77.9.0/24", cluster_ip:
+        run("ip", "route", "add", network, "via", first.address)
+    ways = [f"{ip}:81" for ip in (first.address, "10.77.9.9", cluster_ip)]
+    ways += [f"{ip}:{node_port}" for ip in (first.address, "10.77.9.1")]
+
+    def await_responses(count: int, patch: dict[str, object]) -> None:
+        first.kubectl("patch", "service/p81", "-p", json.dumps(patch))
+        curl = "curl", "-sZ", "--parallel-immediate", "-m1", "--noproxy", "*", *ways
+        eventually(f"{count} ways are open", lambda: run(*curl, check=False)[1].count("web") == count)
+
+    annotation = "service.beta.kubernetes.io/load-balancer-source-ranges"
+    await_responses(len(ways), {})
+    await_responses(0, {"metadata": {"annotations": {annotation: "192.0.2.0/24, 2001:db8::/32"}}})
+    equal(first.kubectl("exec", "web", "--", "wget", "-qO-", "p81:81"), "web\n")
+    await_responses(len(ways), {"spec": {"loadBalancerSourceRanges": ["10.77.0.0/16", f"{OWN}/32"]}})
+    await_responses(0, {"spec": {"loadBalancerSourceRanges": ["10.77.0.2/32"]}})
+    first.kubectl("delete", "service/p81")
+    first.sh("ip address delete 10.77.9.1/32 dev eth0")
 
 
 def a_host_port_does_not_open_the_hosts_loopback() -> None:
@@ -223,7 +253,8 @@ def leave_keeps_volumes_and_mounted_data() -> None:
 
 
 def a_member_that_is_no_worker_reaches_webhooks() -> None:
-    output = second.coxctl("init", "--set=pod-network: flannel", "--set=shutdown-delay-duration: 0s")
+    off = "--set=network-policy: false", "--set=service-load-balancer: false"
+    output = second.coxctl("init", "--set=pod-network: flannel", "--set=shutdown-delay-duration: 0s", *off)
     line = join_line(output, "--worker-only")
     contains(refused(first, *line, "--node-label=node-role.kubernetes.io/a="), "--node-label: a node may not")
     contains(refused(first, *line, "--node-taint=a=b"), "--node-taint: expected KEY[=VALUE]:EFFECT")
@@ -232,7 +263,6 @@ def a_member_that_is_no_worker_reaches_webhooks() -> None:
     contains(joined, "without systemd, nothing starts")
     equal(second.field(".metadata.labels.disk", "node/a"), "ssd")
     equal(second.field('.spec.taints[?(@.key=="slow")].value', "node/a"), "true")
-    # As in a cluster of an earlier release, neither network-policy nor service-load-balancer is set.
     contains(second.create_object("networking.k8s.io/v1", "NetworkPolicy", "p", spec={}), "is not enforced")
     contains(
         second.kubectl("--as=system:node:a", "--as-group=system:nodes", "get", "pods", check=False)[1], "forbidden"
@@ -267,10 +297,11 @@ main(
         an_unprivileged_container_is_named,
         a_flanneld_that_needs_iptables_is_reported,
         init_ends_with_a_ready_node,
-        a_policy_that_no_program_enforces_is_reported,
+        a_policy_that_no_program_enforces_fails_closed,
         snapshot_list_shows_local_files,
         pods_have_dns_services_egress_host_ports_and_volumes,
         a_load_balancer_gets_a_free_port_of_the_node,
+        source_ranges_hold_for_every_way_into_a_service,
         a_host_port_does_not_open_the_hosts_loopback,
         pods_can_verify_the_kubelet,
         the_kubelets_metrics_name_containers,

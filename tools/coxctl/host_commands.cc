@@ -253,18 +253,13 @@ base::Status complete_settings() {
         std::ranges::copy(spec_lines(spec), std::back_inserter(flags.settings));
     }
     TRY_VOID(check_settings(flags.settings));
-    const auto add_default = [given = spec_from_lines(flags.settings).value_or(Spec())](
-                                 const std::string& key, const char* value) {
-        if (!given.contains(key)) flags.settings.push_back(key + ": " + value);
-    };
-    if (!flags.vip.empty()) add_default("proxy-protocol-port", "6446");
-    if (flags.is_worker) add_default(kPodNetworkKey, kFlannel);
-    if (flags.is_worker) add_default("node-port-addresses", "0.0.0.0/0");
-    // An adopted cluster has Services and policies that must keep their effect.
-    if (!flags.is_worker || !flags.snapshot.empty()) return {};
-    add_default("service-load-balancer", "true");
-    if (config_of_lines(flags.settings).value_or(Config()).store.pod_network == kFlannel)
-        add_default("network-policy", "true");
+    TRY(const Spec given, spec_from_lines(flags.settings));
+    Spec spec = given;
+    if (!flags.vip.empty()) spec.insert({"proxy-protocol-port", {"6446"}});
+    if (flags.is_worker) spec.insert({kPodNetworkKey, {kFlannel}});
+    add_pod_network_defaults({}, !flags.snapshot.empty(), &spec);
+    std::erase_if(spec, [&](const auto& setting) { return given.contains(setting.first); });
+    std::ranges::copy(spec_lines(spec), std::back_inserter(flags.settings));
     return {};
 }
 

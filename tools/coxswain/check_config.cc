@@ -110,7 +110,7 @@ base::Status check_server_config(const std::string& file, const std::string& dat
     base::set_log_level(base::LogLevel::kWarn);
     ConfigReader reader(subcommand::kServer, "server");
     TRY_VOID(reader.add_config_file(file));
-    TRY_VOID(reader.apply());
+    TRY_VOID(reader.finish());
     const auto valid = check_roles(reader, data, inspects);
     return valid ? valid : with_origin(valid.error(), reader.given());
 }

@@ -81,7 +81,7 @@ base::Status CommandFlags::read(std::string_view log_name,
     if (!config_file_.empty()) TRY_VOID(reader_.add_config_file(config_file_));
     add_flags(true);
     if (add_defaults) add_defaults(reader_);
-    TRY_VOID(reader_.apply());
+    TRY_VOID(reader_.finish());
 
     const Config& config = reader_.config;
     base::LogLevel level = base::LogLevel::kInfo;

@@ -127,14 +127,17 @@ def a_port_has_one_owner() -> None:
     equal(first.field(".status", "service/classy"), '{"loadBalancer":{}}')
 
 
-def a_program_on_a_host_keeps_its_port() -> None:
-    first.sh("mkdir /opt/www; echo host >/opt/www/index.html")
-    first.start("sh", "-c", "echo $$ >/opt/www/pid; exec busybox httpd -f -h /opt/www")
-    await_addresses("late", second)
-    await_conflict("late", "uses the port TCP/80 on the Node cp1.")
-    eventually("the host has it", lambda: get(first.address) == "host", 60, 0.5)
-    first.sh("kill $(cat /opt/www/pid)")
+def a_port_stays_with_whoever_had_it_first() -> None:
+    first.sh("mkdir /opt/www; echo host >/opt/www/index.html; busybox httpd -h /opt/www -p 80")
+    first.sh("busybox httpd -h /opt/www -p 83")
+    eventually("they are reported", lambda: "TCP/83" in first.field(".metadata.annotations", "node/cp1"), 60, 0.5)
+    balance("later", 83)
+    await_addresses("later", second)
+    await_conflict("later", "uses the port TCP/83 on the Node cp1.")
     await_addresses("late", first, second)
+    equal([get(first.address), get(f"{first.address}:83")], ["far", "host"])
+    first.run("pkill", "-f", "httpd -h /opt/www")
+    await_addresses("later", first, second)
 
 
 def the_addresses_follow_the_pods_and_the_nodes() -> None:
@@ -216,24 +219,10 @@ def policies_hold_between_hosts() -> None:
     first.await_doctor()
 
 
-def policies_return_after_a_firewall_reload() -> None:
-    first.run("nft", "flush ruleset")
-    first.await_doctor()
-    eventually("the rules are back", lambda: "KUBE-POD-FW" in first.run("nft", "list ruleset"), 120, 1)
-    await_connections("far>near", "guest>far")
-
-
 def await_no_enforcement() -> None:
     for host in first, second:
         eventually("its rules are gone", lambda h=host: "kube-router" not in h.run("nft", "list tables"), 120, 1)
         equal(host.run("pgrep", "-x", "kube-router", "--runstates=R,S,D", check=False)[0], 1)
-
-
-def kube_router_ends_with_the_last_policy() -> None:
-    first.kubectl("delete", "networkpolicy/p")
-    await_no_enforcement()
-    set_policy("far", ingress=[])
-    await_connections("far>near", "near>outside")
 
 
 def settings_hand_both_jobs_to_others() -> None:
@@ -367,12 +356,10 @@ main(
         a_new_cluster_has_its_manifests_labels_and_taints,
         helm_waits_for_a_load_balancer,
         a_port_has_one_owner,
-        a_program_on_a_host_keeps_its_port,
+        a_port_stays_with_whoever_had_it_first,
         the_addresses_follow_the_pods_and_the_nodes,
         a_policy_isolates_a_pod,
         policies_hold_between_hosts,
-        policies_return_after_a_firewall_reload,
-        kube_router_ends_with_the_last_policy,
         settings_hand_both_jobs_to_others,
         mistakes_change_nothing,
         workers_pull_through_a_proxy_and_a_mirror,

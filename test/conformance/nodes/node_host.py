@@ -81,6 +81,8 @@ class NodeHost(NamespaceHost):
         return ["sh", "-ec", enter + 'exec unshare --cgroup "$@"', "sh", *super().inside(command)]
 
     def power_on(self) -> None:
+        # A boot leaves none of the pods' groups, and the kubelet would wait for each one.
+        self.remove_groups(below=True)
         super().power_on()
         script = [
             f"cd {self.disk}",
@@ -96,16 +98,21 @@ class NodeHost(NamespaceHost):
         ]
         self.sh("\n".join(script))
 
-    def remove(self) -> None:
+    def remove_groups(self, below: bool = False) -> None:
         def are_gone() -> bool:
-            for folder in (f for group in self.groups for f, _, _ in os.walk(group, topdown=False)):
+            found = (pathlib.Path(f) for group in self.groups for f, _, _ in os.walk(group, topdown=False))
+            folders = [folder for folder in found if not below or folder not in self.groups]
+            for folder in folders:
                 with contextlib.suppress(OSError):
-                    os.rmdir(folder)
-            return not any(group.exists() for group in self.groups)
+                    folder.rmdir()
+            return not folders
 
+        eventually("its control groups are gone", are_gone)
+
+    def remove(self) -> None:
         if self.holder.poll() is None:
             self.power_off()
-        eventually("its control groups are gone", are_gone)
+        self.remove_groups()
 
     def sh(self, script: str, **how: Any) -> Any:
         return self.run("sh", "-ec", script, **how)
