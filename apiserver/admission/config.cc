@@ -7,18 +7,23 @@
 #include "api/names.h"
 #include "api/release.h"
 #include "apiserver/admission/admission.h"
+#include "apiserver/admission/entries.h"
 #include "apiserver/admission/event_rate_limit.h"
 #include "apiserver/config/config_file.h"
 #include "apiserver/config/files.pb.h"
 #include "base/ascii.h"
 #include "base/file.h"
-#include "base/log.h"
 #include "kinds/core/pod_spec.h"
 
 namespace apiserver {
 namespace {
 
 using kinds::Place;
+
+// A node must start with whatever specification is stored. coxctl checks the entries of a new one.
+bool is_stored(const AdmissionOptions& options) {
+    return options.config_file.find(api::kInstalledFiles) != std::string::npos;
+}
 
 base::Result<kinds::SecurityStandard> read_standard(const std::string& mode,
                                                     const std::string& level,
@@ -134,11 +139,9 @@ base::Status read_policy_config(const std::string& plugin, const std::string& te
     auto parsed =
         parse_config(text, {{"apiserver.config.k8s.io/v1", plugin + "Configuration"}}, &file);
     if (parsed) return set_manifest_directory(plugin, file.staticmanifestsdir(), out);
-    // Earlier releases ignored the entry, but ignoring a directory would admit what it denies.
-    if (base::to_lower(text).find("manifest") != std::string::npos) return parsed;
-    LOG_WARN("config", "{}: the entry of the plugin {} is ignored: {}", out->options.config_file,
-             plugin, parsed.error().message);
-    return {};
+    // To ignore a directory would admit what its policies deny.
+    const bool may_name_directory = base::to_lower(text).find("manifest") != std::string::npos;
+    return is_stored(out->options) && !may_name_directory ? base::Status() : parsed;
 }
 
 base::Status read_webhook_config(const std::string& plugin, const std::string& text,
@@ -181,8 +184,6 @@ base::Status read_plugin_config(const files::Plugin& plugin, AdmissionConfig* ou
     if (!known_plugins().contains(name)) return base::invalid_argument("no such plugin");
     if (name.ends_with("AdmissionWebhook")) return read_webhook_config(name, text, out);
     if (name.ends_with("AdmissionPolicy")) return read_policy_config(name, text, out);
-    LOG_WARN("config", "{}: the plugin {} takes no configuration, so its entry is ignored",
-             out->options.config_file, name);
     return {};
 }
 
@@ -192,21 +193,17 @@ base::Status read_admission_file(AdmissionConfig* out) {
     auto types = config_versions("AdmissionConfiguration");
     types.back().api_version = "apiserver.k8s.io/v1alpha1";
     TRY_VOID(parse_config(text, types, &file));
-    TRY_VOID(api::read_yaml_file(text, out->options.config_file));
+    TRY(const auto document, api::read_yaml_file(text, out->options.config_file));
     std::set<std::string> seen;
     for (const auto& plugin : file.plugins()) {
-        if (!seen.insert(plugin.name()).second) {
-            LOG_WARN("config", "{}: only the first entry of the plugin {} is read; merge them",
-                     out->options.config_file, plugin.name());
-            continue;
-        }
+        if (!seen.insert(plugin.name()).second) continue;
         const auto read = read_plugin_config(plugin, out);
         if (!read && plugin.name() == "PodNodeSelector")
             out->node_selectors = read.error();
         else if (!read)
             return read.error().with_context("plugin " + plugin.name());
     }
-    return {};
+    return is_stored(out->options) ? base::Status() : check_plugin_entries(document.root);
 }
 
 }  // namespace

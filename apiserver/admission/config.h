@@ -45,7 +45,7 @@ struct AdmissionConfig {
     std::shared_ptr<EventRateLimiter> event_limiter;
     std::shared_ptr<const files::ResourceQuotaConfiguration> quota;
     std::shared_ptr<const files::TolerationConfiguration> tolerations;
-    // An error counts only if the plugin is enabled, because earlier releases ignored its entry.
+    // As in kube-apiserver, an error counts only if the plugin is enabled.
     base::Status tolerations_status;
     // PodNodeSelector's, by namespace or clusterDefaultNodeSelector. An error counts likewise.
     base::Result<std::map<std::string, NodeLabels>> node_selectors =

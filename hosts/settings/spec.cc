@@ -9,6 +9,7 @@
 
 #include "api/codec/quote.h"
 #include "api/codec/yaml.h"
+#include "apiserver/admission/entries.h"
 #include "base/ascii.h"
 #include "base/bytes.h"
 #include "base/file.h"
@@ -204,7 +205,10 @@ base::Status check_spec_files(const Spec& spec) {
         else if (is_yaml_file(text))
             TRY_VOID(api::read_yaml_file(text, key, {.keeps_text = true}));
     }
-    return {};
+    const std::string admission = spec_file(spec, "admission-control-config-file");
+    const auto file = api::parse_yaml(spec_file(spec, admission));
+    const auto entries = apiserver::check_plugin_entries(file.value_or(nullptr));
+    return entries ? entries : entries.error().with_context(admission);
 }
 
 base::Result<Spec> read_spec(const std::string& path) {

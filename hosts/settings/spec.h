@@ -36,7 +36,8 @@ std::string spec_text(const Spec& spec);
 // than 256 KiB, and a file beside it that differs from the one that it defines. Blocking.
 base::Result<Spec> read_spec(const std::string& path);
 base::Result<Spec> read_spec(const std::string& path, const std::string& text);
-// InvalidArgument if a YAML file of `spec` has a key or a document that a node would ignore.
+// InvalidArgument if a YAML file of `spec` has a key, a document or an admission plugin's entry
+// that a node would ignore.
 base::Status check_spec_files(const Spec& spec);
 
 // In the host directory. Its settings take precedence over config.yaml, and no rollout changes

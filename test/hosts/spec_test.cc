@@ -78,6 +78,18 @@ std::string error_beside(const std::string& spec, const std::string& file) {
     return read ? "" : read.error().message;
 }
 
+TEST(Spec, ItsAdmissionConfigurationLosesNoEntry) {
+    const auto error = [](const std::string& plugins) {
+        return error_beside("admission-control-config-file: $FILES/f", "plugins: " + plugins);
+    };
+    EXPECT_EQ(error("[{name: PodSecurity, path: '', configuration: {}}, {name: Priority}]"), "");
+    EXPECT_EQ(error("[{name: PodSecurity}, {name: PodSecurity}]"),
+              "$FILES/f: plugin PodSecurity: it has two entries; merge them");
+    EXPECT_THAT(error("[{name: Priority, path: a}]"), testing::HasSubstr("takes no configuration"));
+    EXPECT_THAT(error("[{name: ValidatingAdmissionPolicy, configuration: {dir: /a}}]"),
+                testing::HasSubstr("unknown field \"dir\""));
+}
+
 TEST(Spec, ItsFilesLoseNoKeyAndNoDocument) {
     using testing::StartsWith;
     for (const std::string key : {"registries", "audit-policy-file", "manifests"}) {

@@ -1,6 +1,9 @@
 #!/usr/bin/env python3
 """--admission-control-config-file, the optional plugins, and other kube-apiserver flags that installers set."""
 
+import pathlib
+import shutil
+
 from harness import COXSWAIN, contains, equal, eventually, main
 from harness.configured_api import NS, ConfiguredApi, bearer, certificate, config, write
 from harness.https_server import Json, serve
@@ -188,17 +191,10 @@ def a_namespace_selects_the_nodes_of_its_pods():
 
 def settings_without_effect_are_reported():
     api.configure(
-        config_flag(
-            {"name": "PodSecurity", "configuration": SECURITY},
-            PodSecurity=None,
-            NodeRestriction={},
-            EventRateLimit={**LIMITS, "limits": [{"type": "Server", "qps": 1, "burst": 1}]},
-        ),
+        config_flag(EventRateLimit={**LIMITS, "limits": [{"type": "Server", "qps": 1, "burst": 1}]}),
         "--service-cluster-ip-range=10.200.0.0/16",
     )
     for text in (
-        "only the first entry of the plugin PodSecurity is read",
-        "NodeRestriction takes no configuration",
         "EventRateLimit in --admission-control-config-file have no effect",
         "it has 10.96.0.0/12, so --service-cluster-ip-range=10.200.0.0/16 has no effect",
     ):
@@ -210,6 +206,19 @@ def settings_without_effect_are_reported():
     eventually("it is ready without that Service", lambda: api.answers("/readyz"))
     contains(api.log(), "cannot create or update the Service kubernetes")
     api.configure()
+
+
+def an_ignored_entry_is_an_error_unless_it_is_stored():
+    second = {"name": "PodSecurity", "configuration": SECURITY}
+    api.rejects("plugin PodSecurity: it has two entries", config_flag(second, PodSecurity=None))
+    api.rejects("plugin PodSecurity: it has both a path and", config_flag({**second, "path": "limits.yaml"}))
+    api.rejects("plugin NodeRestriction: it takes no configuration", config_flag(NodeRestriction={"a": 1}))
+    api.rejects("plugin MutatingAdmissionPolicy: apiVersion", config_flag(MutatingAdmissionPolicy={"dir": "/a"}))
+    flag = config_flag(second, PodSecurity=None, NodeRestriction={"a": 1}, MutatingAdmissionPolicy={"dir": "/a"})
+    name, file = flag.split("=")
+    stored = pathlib.Path(file).with_name("spec-files")
+    stored.mkdir()
+    api.configure(f"{name}={shutil.copy(file, stored)}")
 
 
 def errors_name_the_plugin():
@@ -252,6 +261,7 @@ main(
         tolerations_privileges_and_bootstrap_tokens_have_flags,
         a_namespace_selects_the_nodes_of_its_pods,
         settings_without_effect_are_reported,
+        an_ignored_entry_is_an_error_unless_it_is_stored,
         errors_name_the_plugin,
         the_datastore_has_its_own_certificates,
     ]
