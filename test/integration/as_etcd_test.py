@@ -202,7 +202,7 @@ def a_configuration_file_means_the_same_as_to_etcd() -> None:
         member.refused("too many operations", "txn", stdin="\nput a 1\nput b 1\nput c 1\n\n\n")
         equal(os.path.exists("ignored"), False)
         stop_all()
-    contains(member.said(), "ignoring the unknown key proxy-failure-wait")
+    contains(member.said(), "proxy-failure-wait has no effect")
     equal(os.path.exists("file6.etcd/identity"), True)
     fails(["./etcd", "--name=file4"], "file4.etcd/member is not a newly restored etcd directory")
     for text, message in {
@@ -210,6 +210,10 @@ def a_configuration_file_means_the_same_as_to_etcd() -> None:
         "name: a\nname: b": 'bad.yaml:2: the key "name" is repeated',
         "name: a\n---\nclient-cert-auth: true": "bad.yaml:3: a second YAML document",
         "name: {a: b}": "name: expected a value",
+        "client-cert-auht: true": 'unknown key "client-cert-auht"',
+        "peer-transport-security: {trusted-ca: }": 'unknown key "peer-transport-security.trusted-ca"',
+        "client-transport-security: {name: a}": 'unknown key "client-transport-security.name"',
+        "discovery-config: {token: a}": "Discovery is not supported",
         "discovery: https://a.test": "Discovery is not supported",
         "client-transport-security: {allowed-cn: [a]}": "client-transport-security.allowed-cn",
         "peer-transport-security: {allowed-hostname: a}": "peer-cert-allowed-hostname",
@@ -217,6 +221,12 @@ def a_configuration_file_means_the_same_as_to_etcd() -> None:
         pathlib.Path("bad.yaml").write_text(text)
         fails(["env", "ETCD_CONFIG_FILE=bad.yaml", "./etcd"], "--config-file bad.yaml", message)
     fails(["./etcd", "--config-file=missing.yaml"], "missing.yaml")
+
+
+def two_default_data_directories_are_an_error() -> None:
+    os.mkdir("coxswain-data")
+    fails(["./etcd", "--name=file6"], "both file6.etcd and coxswain-data exist")
+    os.rmdir("coxswain-data")
 
 
 def the_largest_documented_request_is_replicated_and_replayed() -> None:
@@ -247,6 +257,7 @@ main(
         a_forced_cluster_keeps_the_data_and_is_forced_only_once,
         members_with_automatic_tls_form_and_join_a_cluster,
         a_configuration_file_means_the_same_as_to_etcd,
+        two_default_data_directories_are_an_error,
         the_largest_documented_request_is_replicated_and_replayed,
     ]
 )

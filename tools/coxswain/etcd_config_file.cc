@@ -1,5 +1,6 @@
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <boost/json/serialize.hpp>
 #include <boost/json/value.hpp>
 #include <string>
@@ -17,6 +18,64 @@ namespace tools {
 namespace {
 
 namespace upstream = hosts::upstream_flags;
+
+// The keys of client-transport-security and peer-transport-security.
+constexpr std::string_view kTlsKeys[] = {
+    "allowed-cn",      "allowed-hostname", "auto-tls",
+    "cert-file",       "client-cert-auth", "client-cert-file",
+    "client-key-file", "key-file",         "skip-client-san-verification",
+    "trusted-ca-file"};
+
+// Keys of etcd 3.4 to 3.7, or of its sample file, for which there is no flag in flags.tsv.
+constexpr std::string_view kKeysWithoutEffect[] = {
+    "client-transport-security.skip-client-san-verification",
+    "debug",
+    "discovery-fallback",
+    "discovery-proxy",
+    "discovery-srv-name",
+    "distributed-tracing-address",
+    "distributed-tracing-instance-id",
+    "distributed-tracing-sampling-rate",
+    "distributed-tracing-service-name",
+    "experimental-backend-bbolt-freelist-type",
+    "experimental-bootstrap-defrag-threshold-megabytes",
+    "experimental-compact-hash-check-enabled",
+    "experimental-compact-hash-check-time",
+    "experimental-compaction-batch-limit",
+    "experimental-compaction-sleep-interval",
+    "experimental-corrupt-check-time",
+    "experimental-distributed-tracing-address",
+    "experimental-distributed-tracing-instance-id",
+    "experimental-distributed-tracing-sampling-rate",
+    "experimental-distributed-tracing-service-name",
+    "experimental-downgrade-check-time",
+    "experimental-enable-distributed-tracing",
+    "experimental-enable-lease-checkpoint",
+    "experimental-enable-lease-checkpoint-persist",
+    "experimental-enable-v2v3",
+    "experimental-max-learners",
+    "experimental-memory-mlock",
+    "experimental-peer-skip-client-san-verification",
+    "experimental-snapshot-catch-up-entries",
+    "experimental-snapshot-catchup-entries",
+    "experimental-stop-grpc-service-on-defrag",
+    "experimental-txn-mode-write-with-shared-buffer",
+    "experimental-warning-apply-duration",
+    "experimental-warning-unary-request-duration",
+    "grpc-additional-server-options",
+    "log-output",
+    "log-package-levels",
+    "next-cluster-version-compatible",
+    "proxy-dial-timeout",
+    "proxy-failure-wait",
+    "proxy-read-timeout",
+    "proxy-refresh-interval",
+    "proxy-write-timeout",
+    "socket-options"};
+
+base::Error unknown_key(const std::string& key) {
+    return base::invalid_argument(fmt::format("unknown key {:?}; correct or remove it", key));
+}
 
 // Removes the flag from the arguments, and returns its last value, or else its variable's.
 base::Result<std::string> take_config_file(upstream::Invocation* invocation) {
@@ -67,7 +126,8 @@ std::string tls_flag(bool is_peer, const std::string& key) {
 
 struct EtcdFileReader {
     std::vector<std::string> arguments;
-    std::vector<std::string> unknown_keys;
+    std::vector<std::string> keys_without_effect;
+
     base::Status read(const json::value& settings) {
         if (settings.is_null()) return {};
         if (!settings.is_object()) return base::invalid_argument("expected keys with values");
@@ -88,26 +148,30 @@ struct EtcdFileReader {
             return base::invalid_argument(section + ": expected keys with values");
         for (const auto& [name, value] : keys.get_object()) {
             const std::string key(name), path = fmt::format("{}.{}", section, key);
+            if (std::ranges::count(kTlsKeys, key) == 0) return unknown_key(path);
             // To ignore it would let in more clients than the file allows.
-            if (!is_peer && key == "allowed-cn" && !flag_text(key, value).value_or("?").empty())
+            if (is_peer || key != "allowed-cn")
+                TRY_VOID(add(path, tls_flag(is_peer, key), value));
+            else if (!flag_text(key, value).value_or("?").empty())
                 return base::invalid_argument(path + " is not supported; use users and roles");
-            TRY_VOID(add(path, tls_flag(is_peer, key), value));
         }
         return {};
     }
 
     base::Status add(const std::string& key, const std::string& flag, const json::value& value) {
-        const auto text = flag_text(flag, value);
+        if (std::ranges::count(kKeysWithoutEffect, key) > 0) {
+            keys_without_effect.push_back(key);
+            return {};
+        }
+        if (key == "discovery-config")
+            return value.is_null() ? base::Status()
+                                   : base::invalid_argument(key + ": Discovery is not supported");
         const upstream::FlagInfo* info = upstream::find_flag(upstream::Component::kEtcd, flag);
-        const bool is_switch = info != nullptr && info->type == upstream::ValueType::kBool;
-        if (text && text->empty() && !is_switch) return {};
-        const bool is_command = flag == "help" || flag == "version" || flag == "config-file";
-        if (is_command || info == nullptr)
-            unknown_keys.push_back(key);
-        else if (text)
-            arguments.push_back(fmt::format("--{}={}", flag, *text));
-        else
-            return text.error().with_context(key);
+        if (info == nullptr || flag == "help" || flag == "version" || flag == "config-file")
+            return unknown_key(key);
+        TRY(const std::string text, in_context(flag_text(flag, value), key));
+        if (!text.empty() || info->type == upstream::ValueType::kBool)
+            arguments.push_back(fmt::format("--{}={}", flag, text));
         return {};
     }
 };
@@ -128,8 +192,8 @@ base::Result<upstream::ProgramArguments> translate_etcd(upstream::Invocation inv
     auto out = translate_program(invocation);
     if (!out) return out.error().with_context(origin);
     out->notes.push_back(origin + " replaces all other flags and ETCD_ variables");
-    for (const std::string& key : reader.unknown_keys)
-        out->warnings.push_back(fmt::format("{}: ignoring the unknown key {}", origin, key));
+    for (const std::string& key : reader.keys_without_effect)
+        out->notes.push_back(fmt::format("{}: {} has no effect", origin, key));
     return out;
 }
 
