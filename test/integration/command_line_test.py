@@ -76,6 +76,10 @@ def deleting_a_cluster_needs_force() -> None:
     coxctl = [COXCTL, "--cluster", cluster.dir]
     refused([*coxctl, "del", "--prefix", ""], "all keys", "--force")
     refused([*coxctl, "txn", "--else", 'del "" --from-key'], "all keys", "--force")
+    for start in "/", "z":
+        refused([*coxctl, "del", start, "--from-key"], "has no end", "--force")
+        refused([*coxctl, "txn", "--then", f"del {start} --from-key"], "has no end", "--force")
+    equal(cluster.coxctl("del", "z", "--from-key", "--force"), "0\n")
     cluster.coxctl("put", "/other/masterleases/192.0.2.1", "")
     for words in ("/ --prefix", "/registry/pods/ --prefix", "/coxswain/ --prefix", ". z", "/other/pods --prefix"):
         refused([*coxctl, "del", *words.split()], "running control plane", "--force")

@@ -15,8 +15,7 @@ namespace {
 constexpr std::string_view kUnbounded{"\0", 1};
 
 bool overlaps(const pb::DeleteRangeRequest& range, const std::string& prefix) {
-    return range.key() < kvstore::schema::prefix_end(prefix) &&
-           (range.range_end() == kUnbounded || range.range_end() > prefix);
+    return range.key() < kvstore::schema::prefix_end(prefix) && range.range_end() > prefix;
 }
 
 base::Result<bool> has_keys_below(const std::string& directory) {
@@ -54,6 +53,12 @@ base::Status check_deletion(const pb::DeleteRangeRequest& deletion) {
     if (end.empty()) return {};
     if (deletion.key() <= kUnbounded && (end == kUnbounded || end >= "\xff"))
         return refuse_hazards({"This would delete all keys of the datastore."}, false);
+    // Whether that leaves a key depends on the data, so a script would work only until it does not.
+    if (end == kUnbounded)
+        return refuse_hazards({fmt::format("The range from {} has no end, so it may hold all keys "
+                                           "of the datastore. Give its end, or use --prefix.",
+                                           go_quoted(deletion.key()))},
+                              false);
     TRY(const bool is_in_use, has_control_plane_keys(deletion));
     if (!is_in_use) return {};
     return refuse_hazards(

@@ -9,9 +9,10 @@ namespace tools {
 
 // The help of the --force that skips the check.
 inline constexpr const char* kForceDeletionHelp =
-    "Allow the deletion of all keys, or of a range of a running control plane's keys.";
+    "Allow the deletion of all keys, of a range without an end, or of a range of a running control "
+    "plane's keys.";
 
-// FailedPrecondition if `deletion` is one of those two, on the datastore of target().
+// FailedPrecondition if `deletion` is one of those, on the datastore of target().
 base::Status check_deletion(const etcdserverpb::DeleteRangeRequest& deletion);
 
 }  // namespace tools
