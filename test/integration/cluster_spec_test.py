@@ -247,6 +247,18 @@ def a_full_quota_can_be_raised_and_workers_follow_a_new_address() -> None:
     node.is_healthy()
 
 
+def an_older_file_at_the_same_path_is_rejected() -> None:
+    node, file = LoopbackHost("o", 19), ROOT / "same.yaml"
+    start([node])
+    oldest = node.coxctl("config", "get")
+    for line in "event-ttl: 2h\n", "snapshot-keep: 48\n":
+        file.write_text(node.coxctl("config", "get") + line)
+        node.coxctl("config", "apply", file)
+    file.write_text(oldest + "event-ttl: 3h\n")
+    node.fails("config", "apply", file, reason="would overwrite version 3")
+    node.kill()
+
+
 def manifests_are_applied_and_doctor_names_rejected_objects() -> None:
     node, file = LoopbackHost("m", 17), ROOT / "cluster.yaml"
     good = "{apiVersion: v1, kind: ConfigMap, metadata: {name: c, namespace: shop}, data: {a: $FILES/b}}"
@@ -344,6 +356,7 @@ main(
         *(LONG if "--long" in sys.argv else []),
         joining_and_restored_nodes_inherit_it,
         a_full_quota_can_be_raised_and_workers_follow_a_new_address,
+        an_older_file_at_the_same_path_is_rejected,
         manifests_are_applied_and_doctor_names_rejected_objects,
         manifests_are_read_as_kubectl_reads_them,
     ]

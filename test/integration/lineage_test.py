@@ -118,6 +118,8 @@ def is_inert(output):
     equal(re.findall(r"coxctl join|--force|haproxy", output), [], output)
     contains(spare.read("admin.kubeconfig"), f"server: https://{spare.address}:6443")
     equal(re.findall(r"(?m)^vip:", spare.coxctl("config", "get")), [])
+    addresses = "get", "endpoints/kubernetes", "-o=jsonpath={..ip}"
+    eventually("pods would reach only the drill", lambda: spare.kubectl(*addresses) == spare.address)
     write(spare, "only-in-the-drill")
     equal("only-in-the-drill" in config_maps(m1), False)
     spare.coxctl("snapshot", "save", SHARED / "drill.db")
