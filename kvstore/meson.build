@@ -18,7 +18,7 @@ kv_backup_lib = static_library('kvstore_backup', joined ? run_command(join, sour
 kv_backup_dep = declare_dependency(link_with: kv_backup_lib, dependencies: [kv_core_dep, dep_openssl])
 
 sources = files(
-  'hash_check.cc', 'lanes.cc', 'local_client.cc', 'machine.cc', 'machine_auth.cc', 'member_token.cc', 'node.cc', 'node_auth.cc', 'node_cluster.cc', 'node_health.cc',
+  'hash_check.cc', 'lanes.cc', 'local_client.cc', 'machine.cc', 'machine_auth.cc', 'machine_space.cc', 'member_token.cc', 'node.cc', 'node_auth.cc', 'node_cluster.cc', 'node_health.cc',
   'node_forwarding.cc', 'node_leases.cc', 'node_maintenance.cc', 'operation_times.cc', 'server/membership_watch.cc', 'renewals.cc', 'state_guard.cc', 'timers.cc')
 kv_node_lib = static_library('kvstore_node', joined ? run_command(join, sources, check: true).stdout().strip().split('\n') : sources,
   cpp_pch: 'pch/node_pch.h',
