@@ -10,6 +10,7 @@
 #include "base/file.h"
 #include "base/log.h"
 #include "hollow/wire/wire_node.h"
+#include "net/pki.h"
 
 namespace tools {
 
@@ -91,9 +92,9 @@ struct WireNodes::Impl {
 WireNodes::WireNodes(std::unique_ptr<Impl> impl) : impl_(std::move(impl)) {}
 WireNodes::~WireNodes() = default;
 
-base::Result<std::unique_ptr<WireNodes>> WireNodes::start(base::Loop& loop,
-                                                          const net::ClientOptions& client,
-                                                          WireNodesOptions options) {
+base::Result<std::unique_ptr<WireNodes>> WireNodes::create(base::Loop& loop,
+                                                           const net::ClientOptions& client,
+                                                           WireNodesOptions options) {
     constexpr std::size_t kSpareFiles = 32;
     if (!client.tls)
         return base::invalid_argument(
@@ -110,10 +111,26 @@ base::Result<std::unique_ptr<WireNodes>> WireNodes::start(base::Loop& loop,
     impl->fleet.handshake_slots = impl->options.concurrency;
     TRY_VOID(impl->resolve(client.endpoint));
     TRY_VOID(impl->create_nodes());
-    impl->sweep(&wire::WireNode::join);
-    impl->await_signal();
-    impl->reporter.every(impl->options.report_interval, [self = impl.get()] { self->report(); });
     return std::unique_ptr<WireNodes>(new WireNodes(std::move(impl)));
+}
+
+base::Result<net::ClientOptions> WireNodes::administrator(net::ClientOptions client) {
+    CHECK(client.tls.has_value(), "create() requires TLS");
+    net::KeyPair ca;
+    TRY(ca.certificate, base::read_file(client.tls->certificate.file));
+    TRY(ca.key, base::read_file(client.tls->key.file));
+    const net::CertificateSpec spec{
+        .common_name = "hollow-nodes", .organizations = {"system:masters"}, .client = true};
+    TRY(net::KeyPair own, net::issue_certificate(ca, spec));
+    client.tls->certificate = net::PemSource::from_text(std::move(own.certificate));
+    client.tls->key = net::PemSource::from_text(std::move(own.key));
+    return client;
+}
+
+void WireNodes::join() {
+    impl_->sweep(&wire::WireNode::join);
+    impl_->await_signal();
+    impl_->reporter.every(impl_->options.report_interval, [self = impl_.get()] { self->report(); });
 }
 
 base::Awaitable<void> WireNodes::stop() {

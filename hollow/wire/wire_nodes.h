@@ -21,14 +21,19 @@ struct WireNodesOptions {
 
 class WireNodes {
   public:
-    // Starts to join the nodes. Of `client`, the endpoint and the TLS settings are used, whose
+    // The nodes wait for join(). Of `client`, the endpoint and the TLS settings are used, whose
     // certificate and key files must be a CA's. InvalidArgument for unusable TLS settings or too
     // low a limit on open files; Unavailable if the server's name does not resolve.
-    static base::Result<std::unique_ptr<WireNodes>> start(base::Loop& loop,
-                                                          const net::ClientOptions& client,
-                                                          WireNodesOptions options);
+    static base::Result<std::unique_ptr<WireNodes>> create(base::Loop& loop,
+                                                           const net::ClientOptions& client,
+                                                           WireNodesOptions options);
     ~WireNodes();
 
+    // A client's settings for a cluster administrator, with a certificate from the same CA.
+    static base::Result<net::ClientOptions> administrator(net::ClientOptions client);
+
+    // Call it once.
+    void join();
     // The nodes stay registered. Await it before destruction.
     base::Awaitable<void> stop();
 

@@ -91,9 +91,9 @@ def create(kind, name, **fields):
 
 
 def connections():
-    """Descriptors 0 to 2 are inherited."""
+    """Those of the nodes. Descriptors 0 to 2 are inherited, and one connection watches for real Nodes."""
     files = [fd for fd in pathlib.Path(f"/proc/{nodes.pid}/fd").iterdir() if int(fd.name) > 2]
-    return sum("socket" in str(fd.readlink()) for fd in files)
+    return sum("socket" in str(fd.readlink()) for fd in files) - 1
 
 
 def ready(*what):

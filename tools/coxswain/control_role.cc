@@ -1,6 +1,9 @@
 #include "tools/coxswain/control_role.h"
 
+#include <unistd.h>
+
 #include <boost/asio/ip/host_name.hpp>
+#include <csignal>
 #include <map>
 #include <vector>
 
@@ -17,6 +20,7 @@
 #include "client/kubeconfig.h"
 #include "controllers/manager.h"
 #include "hollow/hollow_cluster.h"
+#include "hollow/real_nodes.h"
 #include "hollow/wire/wire_nodes.h"
 #include "hosts/coordination/presence.h"
 #include "net/pki.h"
@@ -76,6 +80,12 @@ struct RunningControlRole final : ControlRole {
         base::run_on(loop, [this] { return close(); });
         loop.stop();
         loop.join();
+    }
+
+    base::Status failure() override {
+        base::Status out;
+        loop.run_and_wait([&] { out = hollow_failure; });
+        return out;
     }
 
     // `agent`: what it writes is its own, and managedFields say so.
@@ -198,9 +208,11 @@ struct RunningControlRole final : ControlRole {
     base::Status open_hollow_nodes() {
         if (const HollowConfig& c = config.hollow; c.wire) {
             TRY(wire_nodes,
-                WireNodes::start(loop, remote_options("hollow-nodes"),
+                WireNodes::create(loop, remote_options("hollow-nodes"),
                                  {c.count, c.node_prefix, base::Millis(c.start_delay_ms),
                                   c.wire_concurrency, base::Millis(c.wire_report_ms)}));
+            TRY(auto admin, WireNodes::administrator(remote_options("hollow-nodes")));
+            clients["hollow-nodes"] = api::make_http_client(loop, std::move(admin));
             return {};
         }
         TRY(auto stages, read_stage_files(config.hollow.stages));
@@ -220,7 +232,19 @@ struct RunningControlRole final : ControlRole {
             member.api != nullptr ? member.api->admin_client("hollow-nodes")
                                   : api::make_http_client(loop, remote_options("hollow-nodes"));
         nodes = std::make_unique<HollowCluster>(loop, c, std::move(options), std::move(stages));
-        return nodes->start();
+        return {};
+    }
+
+    void start_hollow_nodes_unless_real() {
+        const auto on_verdict = [this](base::Status verdict) {
+            if (verdict && wire_nodes) wire_nodes->join();
+            if (verdict && nodes) verdict = nodes->start();
+            if (verdict) return;
+            hollow_failure = std::move(verdict);
+            ::kill(::getpid(), SIGTERM);
+        };
+        real_nodes.emplace(loop, clients.at("hollow-nodes"), !config.hollow.adopt.empty(),
+                           on_verdict);
     }
 
     base::Result<controllers::ManagerOptions> manager_options() const {
@@ -332,7 +356,10 @@ struct RunningControlRole final : ControlRole {
             scheduler = std::make_unique<scheduler::Scheduler>(loop, client(kSchedulerRole),
                                                                std::move(options));
         }
-        if (parts.hollow_nodes) TRY_VOID(open_hollow_nodes());
+        if (parts.hollow_nodes) {
+            TRY_VOID(open_hollow_nodes());
+            start_hollow_nodes_unless_real();
+        }
         if (manager || scheduler) TRY_VOID(serve(manager ? kControllersRole : kSchedulerRole));
         elect();
         return {};
@@ -354,12 +381,14 @@ struct RunningControlRole final : ControlRole {
         });
         metrics_timer.cancel();
         if (server) co_await server->stop();
+        if (real_nodes) co_await real_nodes->stop();
         if (wire_nodes) co_await wire_nodes->stop();
         if (nodes) co_await nodes->stop();
         if (scheduler) co_await scheduler->stop();
         if (manager) co_await manager->stop();
         if (presence) co_await presence->stop();
         server.reset();
+        real_nodes.reset();
         wire_nodes.reset();
         nodes.reset();
         scheduler.reset();
@@ -386,6 +415,8 @@ struct RunningControlRole final : ControlRole {
     std::unique_ptr<scheduler::Scheduler> scheduler;
     std::unique_ptr<HollowCluster> nodes;
     std::unique_ptr<WireNodes> wire_nodes;
+    std::optional<RealNodeWatch> real_nodes;
+    base::Status hollow_failure;
     bool started = false;
     bool closing = false;
 };

@@ -30,6 +30,8 @@ class ControlRole {
     // The errors that start() would return for the controllers' and the scheduler's settings.
     static base::Status check(const Config& config);
     virtual ~ControlRole() = default;
+    // Hollow nodes that must not run, or cannot, send this process SIGTERM. This is then the cause.
+    virtual base::Status failure() = 0;
     virtual void stop() = 0;
 };
 

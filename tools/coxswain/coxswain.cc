@@ -203,6 +203,7 @@ Exit run_apiserver(const Config& config, const sigset_t& signals) {
                                 ? tools::ControlRole::start(config, kAll, {.api = api.get()})
                                 : nullptr);
     wait_for_signal(signals);
+    if (control) TRY_VOID(control->failure());
     api->leave(true);
     serve_on(config, signals, api.get());
     return 0;
@@ -299,6 +300,7 @@ template <tools::ControlRole::Parts parts>
 Exit run_control(const Config& config, const sigset_t& signals) {
     TRY(const auto control, tools::ControlRole::start(config, parts, {}));
     wait_for_signal(signals);
+    TRY_VOID(control->failure());
     return 0;
 }
 
