@@ -1,7 +1,5 @@
 #include "hosts/keys/serving_certificate.h"
 
-#include <fnmatch.h>
-
 #include <algorithm>
 
 #include "hosts/keys/api_names.h"
@@ -45,16 +43,7 @@ base::Result<net::CertificateSpec> serving_spec(const Keyring& keyring, const Se
     TRY(net::CertificateSpec out, spec_like(client, now));
     out.server = true;
 
-    net::CertificateSpec reserved = master_spec(keyring, {}, {});
-    reserved.dns_names.insert(reserved.dns_names.end(), {"*.svc", "*.svc.*"});
-    const std::string name = client.common_name.substr(kNodeUserPrefix.size());
-    const auto matches = [&](const std::string& pattern) {
-        return ::fnmatch(pattern.c_str(), name.c_str(), FNM_CASEFOLD) == 0;
-    };
-    if (check_host(name) && canonical_ip(name).empty() && !name.ends_with('.') &&
-        std::ranges::none_of(reserved.dns_names, matches))
-        out.dns_names = {name};
-
+    const net::CertificateSpec reserved = master_spec(keyring, {}, {});
     TRY(const auto source, net::Endpoint::parse(claim.source));
     const std::string address = canonical_ip(claim.address);
     if ((source.host == address || source.host == "::ffff:" + address) &&

@@ -20,8 +20,9 @@ struct ServingClaim {
     std::string address;  // that the node wants certified
 };
 
-// Has the node's name, and its address if that is the connection's. It never has a name by which
-// clients know the API server or a Service. PermissionDenied unless the client is a node. Pure.
+// Has the client's subject, and its address if that is the connection's and not the API's. It has
+// no DNS name, because pods trust its CA, and any node's name could be a Service's too.
+// PermissionDenied unless the client is a node. Pure.
 base::Result<net::CertificateSpec> serving_spec(const Keyring& keyring, const ServingClaim& claim,
                                                 Clock::time_point now);
 

@@ -105,13 +105,21 @@ TEST(Worker, AServingCertificateHasOnlyVerifiedNames) {
                 out += name + " ";
         return out;
     };
-    EXPECT_EQ(names("system:node:a", "10.0.0.2", "10.0.0.2"), "a 10.0.0.2 ");
-    EXPECT_EQ(names("system:node:a", "10.0.0.2", "10.0.0.3"), "a ");
-    EXPECT_EQ(names("system:node:a", "10.0.0.9", "10.0.0.9"), "a ");
-    for (const std::string name : {"Kubernetes", "b.c.svc", "x.api.test", "*.default", "10.96.0.1"})
+    EXPECT_EQ(names("system:node:a", "10.0.0.2", "10.0.0.2"), "10.0.0.2 ");
+    EXPECT_EQ(names("system:node:a", "10.0.0.2", "10.0.0.3"), "");
+    EXPECT_EQ(names("system:node:a", "10.0.0.9", "10.0.0.9"), "");
+    for (const std::string name : {"web", "web.default", "x.api.test", "*.default", "10.96.0.1"})
         EXPECT_EQ(names("system:node:" + name, "127.0.0.2", "127.0.0.2"), "");
     EXPECT_EQ(names("alice", "10.0.0.2", "10.0.0.2"), "denied");
     EXPECT_EQ(names("system:node:a", "10.0.0.2", "10.0.0.2", false), "denied");
+}
+
+TEST(Worker, VolumesOnAMountArePrivate) {
+    namespace fs = std::filesystem;
+    const auto root = make_temporary_directory(::testing::TempDir()).value();
+    fs::permissions(*root, fs::perms(0755));
+    ASSERT_TRUE(serve_volumes(nullptr, nullptr, *root, nullptr));
+    EXPECT_EQ(fs::status(*root).permissions(), fs::perms::owner_all);
 }
 
 TEST(Worker, OnlyItsPvDecidesAboutADirectory) {

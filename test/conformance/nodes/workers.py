@@ -86,7 +86,7 @@ def a_worker_follows_its_address() -> None:
     new = f"{NETWORK}.40"
     worker.sh(f"ip address flush eth0; ip address add {new}/24 dev eth0; ip route add default via {NETWORK}.1")
     equal(first.fetch("client", "on-n2"), "on-n2")
-    contains(worker.sh(f"openssl x509 -text -in {STATE}/pki/serving.pem"), f"DNS:n4, IP Address:{new}\n")
+    contains(worker.sh(f"openssl x509 -text -in {STATE}/pki/serving.pem"), f"  IP Address:{new}\n")
 
 
 def workers_follow_a_ca_rotation() -> None:
