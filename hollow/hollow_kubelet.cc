@@ -159,7 +159,8 @@ base::Task<void> HollowKubelets::answer(Kubelet* kubelet, std::shared_ptr<net::E
     const bool may_look = options_.authority.empty() || (peer != nullptr && peer->verified);
     if (!out && !may_look)
         co_return base::Error(base::Code::kPermissionDenied,
-                              "a client certificate signed by the API server's CA is required");
+                              "the API server needs a --kubelet-client-certificate that the hollow "
+                              "nodes' --ca-file has signed");
     if (path == "/pods" || path == "/pods/")
         out = net::Response::of(200, pod_list(pods_.on_node(kubelet->node)), "application/json");
     if (out) {

@@ -13,6 +13,7 @@
 
 #include "base/x509.h"
 #include "net/certificate_names.h"
+#include "net/common_name.h"
 #include "net/tls_session.h"
 
 namespace net {
@@ -184,13 +185,18 @@ class ChainSearch {
         }
         if (rsa_bits(leaf).value_or(kMinRsaBits) < kMinRsaBits) return X509_V_ERR_EE_KEY_TOO_SMALL;
         if (const int fault = check_alone(leaf, use_)) return fault;
-        if (!use_.host.empty() && !names_cover_host(alternative_names(leaf).get(), use_.host))
-            return X509_V_ERR_HOSTNAME_MISMATCH;
+        if (!use_.host.empty() && !has_name(leaf, use_.host)) return X509_V_ERR_HOSTNAME_MISMATCH;
         path_ = {leaf};
         return (is_trusted(leaf) ? finish() : extend()) ? X509_V_OK : fault_;
     }
 
   private:
+    static bool has_name(X509* leaf, const std::string& name) {
+        if (name.starts_with(kCommonNameMark))
+            return name == by_common_name(identity_of(leaf).common_name);
+        return names_cover_host(alternative_names(leaf).get(), name);
+    }
+
     static std::optional<int> rsa_bits(const X509* certificate) {
         const EVP_PKEY* key = X509_get0_pubkey(certificate);
         if (key == nullptr || EVP_PKEY_get_base_id(key) != EVP_PKEY_RSA) return std::nullopt;

@@ -9,6 +9,7 @@
 
 #include "base/bytes.h"
 #include "net/call_failure.h"
+#include "net/common_name.h"
 
 namespace net {
 namespace {
@@ -37,12 +38,13 @@ bool is_ip_address(const std::string& host) {
 }
 
 // OpenSSL's text for a code of verify_certificate_chain(). Go's follows where users search for it.
-std::string cause_of_rejection(long code) {
+std::string cause_of_rejection(long code, const std::string& host) {
     const std::string text = fmt::format(" ({})", X509_verify_cert_error_string(code));
     switch (code) {
         case X509_V_ERR_UNABLE_TO_GET_ISSUER_CERT_LOCALLY:
             return text + ": x509: certificate signed by unknown authority";
         case X509_V_ERR_HOSTNAME_MISMATCH:
+            if (host.starts_with(kCommonNameMark)) return text + ": the certificate lacks " + host;
             return text + ": the host is not among the certificate's subject alternative names";
         case X509_V_ERR_INVALID_EXTENSION:
             return " (a certificate has an invalid serial number, name, key or extension)";
@@ -162,7 +164,8 @@ TlsSession::TlsSession(std::shared_ptr<TlsContext> context, const std::string& h
     const ClientTls& options = context_->client_options();
     host_ = options.server_name.empty() ? host : options.server_name;
     SSL_set_app_data(ssl_, &host_);
-    if (!is_ip_address(host_)) SSL_set_tlsext_host_name(ssl_, host_.c_str());
+    if (!is_ip_address(host_) && !host_.starts_with(kCommonNameMark))
+        SSL_set_tlsext_host_name(ssl_, host_.c_str());
 }
 
 TlsSession::~TlsSession() {
@@ -193,7 +196,7 @@ base::Status TlsSession::feed(std::string_view bytes, std::string_view* plain, s
             if (why == SSL_ERROR_WANT_READ || why == SSL_ERROR_WANT_WRITE) return {};
             const long verify = SSL_get_verify_result(ssl_);
             base::Error error = tls_error("TLS handshake");
-            if (verify != X509_V_OK) error.message += cause_of_rejection(verify);
+            if (verify != X509_V_OK) error.message += cause_of_rejection(verify, host_);
             return error;
         }
     }

@@ -17,6 +17,7 @@
 #include "api/references.h"
 #include "api/status.h"
 #include "api/util.h"
+#include "api/worker_names.h"
 #include "apiserver/admission/admission.h"
 #include "apiserver/auth/node_authorizer.h"
 #include "kinds/pem.h"
@@ -188,6 +189,11 @@ std::string against_node(const std::string& node, const core::Node& now, const c
     if (!std::ranges::equal(now.metadata().ownerreferences(), before->metadata().ownerreferences(),
                             api::same))
         return fmt::format("node \"{}\" is not allowed to modify ownerReferences", node);
+    // The API server would no longer verify its kubelet.
+    if (before->metadata().labels().contains(api::kWorkerLabel) &&
+        !now.metadata().labels().contains(api::kWorkerLabel))
+        return fmt::format("node \"{}\" is not allowed to remove the label {}", node,
+                           api::kWorkerLabel);
     if (!labels.empty())
         return fmt::format("node \"{}\" is not allowed to modify labels: {}", node,
                            fmt::join(labels, ", "));

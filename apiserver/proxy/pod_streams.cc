@@ -162,13 +162,11 @@ base::Task<void> send_log_messages(base::Loop* loop, std::shared_ptr<net::Exchan
 }
 
 base::Task<void> serve_log(Worker* server, std::shared_ptr<RequestContext> context,
-                           net::Endpoint kubelet, std::string target) {
-    const auto& options = server->options().kubelets;
-    const bool unchecked = context->info.flag("insecureSkipTLSVerifyBackend");
-    const auto client = server->proxy_clients().find(kubelet, kubelet_tls(options, unchecked));
+                           Kubelet kubelet, std::string target) {
+    const auto client = server->proxy_clients().find(kubelet.endpoint, kubelet.tls);
     net::Request request;
     request.target = std::move(target);
-    const std::string url = "https://" + kubelet.to_string() + request.target;
+    const std::string url = "https://" + kubelet.endpoint.to_string() + request.target;
     auto answer = co_await open_for(context->exchange, client, std::move(request), kNoHurry);
     if (!answer)
         co_return api::internal(fmt::format("Get \"{}\": {}", url, answer.error().message));
@@ -181,11 +179,11 @@ base::Task<void> serve_log(Worker* server, std::shared_ptr<RequestContext> conte
 }
 
 base::Task<void> serve_upgrade(Worker* server, std::shared_ptr<RequestContext> context,
-                               net::Endpoint kubelet, std::string target) {
+                               Kubelet kubelet, std::string target) {
     if (net::wanted_upgrade(context->exchange->request()).empty())
         co_return api::bad_request("Upgrade request required");
     Passage passage;
-    passage.client = server->proxy_clients().find(kubelet, kubelet_tls(server->options().kubelets));
+    passage.client = server->proxy_clients().find(kubelet.endpoint, kubelet.tls);
     passage.target = std::move(target);
     auto passed = co_await pass_on(context->exchange, std::move(passage));
     if (!passed) co_return api::internal("error dialing backend: " + passed.error().message);
@@ -227,7 +225,8 @@ base::Task<void> handle_pod_stream(Worker& server, std::shared_ptr<RequestContex
     }
     if (node.empty())
         co_return api::bad_request("pod " + info.name + " does not have a host assigned");
-    CO_TRY(auto kubelet, find_kubelet(server.caches(), node, server.options().kubelets));
+    const bool unchecked = is_log && info.flag("insecureSkipTLSVerifyBackend");
+    CO_TRY(auto kubelet, find_kubelet(server.caches(), node, server.options().kubelets, unchecked));
     if (is_log)
         co_return co_await serve_log(&server, context, std::move(kubelet),
                                      "/containerLogs/" + path);

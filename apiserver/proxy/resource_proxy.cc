@@ -108,12 +108,13 @@ bool is_hollow_kubelet(CacheSet& caches, const std::string& node, const std::str
 
 base::Task<Destination> find_node(Worker* server, ProxyName name) {
     const auto& options = server->options().kubelets;
-    CO_TRY(const auto kubelet, find_kubelet(server->caches(), name.name, options));
+    CO_TRY(const Kubelet found, find_kubelet(server->caches(), name.name, options));
+    const net::Endpoint kubelet = found.endpoint;
     const bool is_kubelet = name.port.empty() || name.port == std::to_string(kubelet.port);
-    Destination out{kubelet, is_kubelet ? kubelet_tls(options) : tls_of(name)};
+    Destination out{kubelet, is_kubelet ? found.tls : tls_of(name)};
     if (is_kubelet && is_hollow_kubelet(server->caches(), name.name, kubelet.host)) co_return out;
     CO_TRY(out.endpoint.host, co_await allowed_address(&server->loop(), kubelet.host));
-    if (out.tls) out.tls->server_name = kubelet.host;
+    if (out.tls && out.tls->server_name.empty()) out.tls->server_name = kubelet.host;
     if (!is_kubelet) {
         CO_TRY(out.endpoint.port, port_number(name.port));
     }

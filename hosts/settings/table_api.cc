@@ -204,13 +204,13 @@ void declare_api(Config& c, SettingGroups& table) {
          path(api.kubelet_certificate),
          "Client certificate (PEM) for requests to kubelets, such as logs and exec. The datastore "
          "rejects it if its CN is kube-apiserver-kubelet-client. Default: the one in --host-dir, "
-         "otherwise --client-cert-file or --cert-file.",
+         "otherwise none.",
          {.content = Content::kCertificate}},
         {"kubelet-client-key", path(api.kubelet_key),
          "Private key (PEM) for --kubelet-client-certificate."},
         {"kubelet-certificate-authority", path(api.kubelet_ca),
-         "CA file (PEM) that verifies the kubelets' serving certificates. Default: they are not "
-         "verified."},
+         "CA file (PEM) that verifies the kubelets' serving certificates. Default: only those of "
+         "coxctl's workers are verified, with the cluster's CA."},
         {"kubelet-preferred-address-types",
          list(api.kubelet_address_types,
               {"InternalIP", "ExternalIP", "Hostname", "InternalDNS", "ExternalDNS"}),

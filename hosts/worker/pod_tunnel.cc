@@ -10,9 +10,11 @@
 
 #include "api/codec/json.h"
 #include "api/ip.h"
+#include "api/worker_names.h"
 #include "base/bytes.h"
 #include "base/random.h"
 #include "hosts/worker/layout.h"
+#include "net/common_name.h"
 
 namespace tools {
 
@@ -27,6 +29,7 @@ struct TunnelServer {
     base::TaskGroup& tasks;
     net::HttpClient api;
     net::ClientTls kubelet_tls;
+    std::string worker_ca;  // the file
     UnixSockets::acceptor listener{loop.context()};
 
     TunnelServer(base::Loop& on, base::TaskGroup& group, net::ClientOptions options)
@@ -41,17 +44,33 @@ struct PodTunnel {
     explicit PodTunnel(UnixSockets::socket socket) : client(std::move(socket)) {}
 };
 
-// Gives `tunnel` the client for the kubelet of the pod in `pods`, and returns the request to it.
-base::Result<net::Request> plan_forward(const TunnelServer& server, const net::Response& pods,
-                                        std::uint16_t port, PodTunnel* tunnel) {
-    if (pods.status != 200) return base::unavailable("cannot list the pods");
-    TRY(const auto list, api::parse_json(pods.text()));
-    const auto& pod = value_at(list, "/items/0");
-    if (pod.is_null()) return base::not_found("no running pod has that address");
+base::Task<json::value> read_from_api(TunnelServer* server, std::string target) {
+    net::Request request;
+    request.target = target;
+    CO_TRY(const auto response, co_await server->api.send(std::move(request), base::Millis(5000)));
+    if (response.status != 200) co_return base::unavailable("cannot read " + target);
+    co_return api::parse_json(response.text());
+}
+
+// By the rule of apiserver::kubelet_tls().
+net::ClientTls tls_for_node(const TunnelServer& server, const json::value& node) {
+    net::ClientTls out = server.kubelet_tls;
+    if (!object_at(node, "/metadata/labels").contains(api::kWorkerLabel) ||
+        (!out.ca.empty() && out.ca.file != server.worker_ca))
+        return out;
+    out.ca.file = server.worker_ca;
+    out.server_name = net::by_common_name("system:node:" + string_at(node, "/metadata/name"));
+    out.skip_verify = false;
+    return out;
+}
+
+// Gives `tunnel` the client for the kubelet of `pod`, and returns the request to it.
+net::Request plan_forward(const TunnelServer& server, const json::value& pod,
+                          const json::value& node, std::uint16_t port, PodTunnel* tunnel) {
     tunnel->kubelet.emplace(
         server.loop,
         net::ClientOptions{.endpoint = {string_at(pod, "/status/hostIP"), kKubeletPort},
-                           .tls = server.kubelet_tls,
+                           .tls = tls_for_node(server, node),
                            .protocol = net::Protocol::kHttp1});
     net::Request out;
     out.target = fmt::format("/portForward/{}/{}?port={}", string_at(pod, "/metadata/namespace"),
@@ -81,11 +100,14 @@ base::Task<void> open_forward(TunnelServer* server, std::shared_ptr<PodTunnel> t
                               std::string head) {
     head.erase(0, head.find(' ') + 1);
     CO_TRY(const auto target, net::Endpoint::parse(head.substr(0, head.find(' '))));
-    net::Request list;
-    list.target = "/api/v1/pods?resourceVersion=0&fieldSelector=" +
-                  net::percent_encode("status.phase=Running,status.podIP=" + target.host);
-    CO_TRY(const auto pods, co_await server->api.send(std::move(list), base::Millis(5000)));
-    CO_TRY(auto request, plan_forward(*server, pods, target.port, tunnel.get()));
+    std::string path = "/api/v1/pods?resourceVersion=0&fieldSelector=" +
+                       net::percent_encode("status.phase=Running,status.podIP=" + target.host);
+    CO_TRY(const json::value pods, co_await read_from_api(server, path));
+    const json::value pod = value_at(pods, "/items/0");
+    if (pod.is_null()) co_return base::not_found("no running pod has that address");
+    path = "/api/v1/nodes/" + string_at(pod, "/spec/nodeName") + "?resourceVersion=0";
+    CO_TRY(const json::value node, co_await read_from_api(server, path));
+    net::Request request = plan_forward(*server, pod, node, target.port, tunnel.get());
     CO_TRY(tunnel->pod, co_await tunnel->kubelet->connect(std::move(request)));
     server->tasks.spawn("to pod", forward_to_pod(tunnel));
     CO_TRY_VOID(co_await tunnel->pod->answered());
@@ -191,6 +213,7 @@ base::Status start_pod_tunnel(base::Loop& loop, base::TaskGroup& tasks,
                            .certificate = {or_own(config.api.kubelet_certificate)},
                            .key = {or_own(config.api.kubelet_key)}};
     server->kubelet_tls.skip_verify = server->kubelet_tls.ca.empty();
+    server->worker_ca = host.files().users_authority();
     const std::string& path = proxy->unix_socket;
     try {
         ::unlink(path.c_str());

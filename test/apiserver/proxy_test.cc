@@ -197,9 +197,24 @@ TEST(Kubelets, AreReachedByTheBestAddress) {
     options.address_types = {"InternalDNS"};
     EXPECT_NE(kubelet_of(node, options).error().message.find("no preferred addresses found"),
               std::string::npos);
-    EXPECT_TRUE(kubelet_tls(options).skip_verify);
+    EXPECT_TRUE(kubelet_tls(node, options).skip_verify);
     options.authority.file = "ca.crt";
-    EXPECT_FALSE(kubelet_tls(options).skip_verify);
+    EXPECT_FALSE(kubelet_tls(node, options).skip_verify);
+    EXPECT_TRUE(kubelet_tls(node, options, true).skip_verify);
+}
+
+TEST(Kubelets, OfWorkersMustHaveTheirNodesCertificate) {
+    const auto node = read<api::core::Node>("{metadata: {name: a, labels: {coxswain-worker: ''}}}");
+    KubeletOptions options;
+    options.worker_authority.file = "users-ca.crt";
+    for (const char* authority : {"", "users-ca.crt"}) {
+        options.authority.file = authority;
+        const net::ClientTls tls = kubelet_tls(node, options, true);
+        EXPECT_FALSE(tls.skip_verify);
+        EXPECT_EQ(tls.ca.file + " " + tls.server_name, "users-ca.crt CN=system:node:a");
+    }
+    options.authority.file = "own.crt";
+    EXPECT_EQ(kubelet_tls(node, options).server_name, "");
 }
 
 TEST(Availability, IsJudgedInUpstreamsWords) {

@@ -113,6 +113,7 @@ def one_flag_brings_controllers_and_nodes():
     eventually("the nodes are there", lambda: len(more.kubectl("get", "nodes", "-o", "name").split()) == 2)
     more.kubectl("create", "deployment", "web", "--image=nginx", "--replicas=2")
     more.kubectl("wait", "deployment/web", "--for=condition=Available", "--timeout=30s")
+    contains(more.kubectl("logs", "deployment/web"), "hollow pod")
     more.kill()
     eventually("the programs end", lambda: not any(map(runs, more.children)), seconds=10)
 

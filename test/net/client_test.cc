@@ -9,6 +9,7 @@
 #include "base/file.h"
 #include "base/random.h"
 #include "base/sha256.h"
+#include "net/common_name.h"
 #include "net/tls_session.h"
 #include "test/net/support.h"
 
@@ -309,6 +310,26 @@ TEST(ClientTls, VerifiesAServerAsGoDoes) {
     // As knative.dev/pkg makes it: with its CA's subject, and without key identifiers.
     EXPECT_EQ(call("twin"), "hello\n");
     EXPECT_THAT(call("nameless"), HasSubstr("not among the certificate's subject alternative names"));
+}
+
+TEST(HttpClient, KnowsAServerByItsCommonName) {
+    const KeyPair ca = make_ca("ca").value();
+    const auto call = [&](const CertificateSpec& spec) {
+        const KeyPair pair = issue_certificate(ca, spec).value();
+        ServerOptions o;
+        o.tls.emplace().certificate = PemSource::from_text(pair.certificate);
+        o.tls->key = PemSource::from_text(pair.key);
+        TestServer s(o);
+        ClientOptions co;
+        co.endpoint = s.endpoint();
+        co.tls.emplace().ca = PemSource::from_text(ca.certificate);
+        co.tls->server_name = by_common_name("node:a");
+        return LoopClient(s.loop, co).text("/hello");
+    };
+    EXPECT_EQ(call({.common_name = "node:a", .server = true}), "hello\n");
+    EXPECT_THAT(call({.common_name = "node:b", .ip_addresses = {"127.0.0.1"}, .server = true}),
+                HasSubstr("the certificate lacks CN=node:a"));
+    EXPECT_THAT(call({.common_name = "node:a", .client = true}), HasSubstr("verify failed"));
 }
 
 TEST(HttpClient, ChecksTheServersCertificate) {

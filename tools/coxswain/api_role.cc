@@ -72,21 +72,18 @@ base::Result<apiserver::TokenSettings> token_settings(const Config& config) {
     return out;
 }
 
-apiserver::KubeletOptions kubelet_options(const Config& config) {
+// Never the datastore's certificate: a node may report the datastore's address as its own.
+base::Result<apiserver::KubeletOptions> kubelet_options(const Config& config) {
     apiserver::KubeletOptions out;
     if (!config.api.kubelet_certificate.empty()) {
         out.certificate = net::PemSource::from_file(config.api.kubelet_certificate);
         out.key = net::PemSource::from_file(config.api.kubelet_key);
-    } else if (!config.insecure && !config.tls.certificate.empty()) {
-        LOG_WARN("api",
-                 "--kubelet-client-certificate is not set, so requests to kubelets present a "
-                 "certificate that also has datastore access. A node that reports the datastore's "
-                 "address as its own exposes the datastore to every user with the nodes/proxy "
-                 "permission");
-        const net::ClientTls own = config.tls.client();
-        out.certificate = own.certificate;
-        out.key = own.key;
+    } else if (config.embeds_nodes) {
+        TRY(const net::KeyPair own, hollow_kubelet_client());
+        out.certificate = net::PemSource::from_text(own.certificate);
+        out.key = net::PemSource::from_text(own.key);
     }
+    if (!config.host_dir.empty()) out.worker_authority.file = host_files(config).users_authority();
     out.authority.file = config.api.kubelet_ca;
     if (!config.api.kubelet_address_types.empty())
         out.address_types = config.api.kubelet_address_types;
@@ -134,7 +131,7 @@ base::Result<apiserver::ApiServerOptions> server_options(const Config& config) {
         return base::invalid_argument("--tls-cert-file or --cert-file is required");
     options.hsts = fmt::format("{}", fmt::join(config.api.hsts_directives, "; "));
     options.insecure = config.insecure;
-    options.kubelets = kubelet_options(config);
+    TRY(options.kubelets, kubelet_options(config));
     TRY(options.egress, apiserver::Egress::read(config.api.egress_file));
     TRY(const auto proxy, in_context(config.api.proxy().or_environment().proxy(), "--https-proxy"));
     options.egress.https = proxy;
@@ -398,6 +395,14 @@ static base::Status check_writable(const std::string& path) {
     if (fs::is_directory(existing, ec) == (existing == file))
         return base::errno_error(existing == file ? EISDIR : ENOTDIR, path);
     return ::access(existing.c_str(), W_OK) == 0 ? base::Status() : base::errno_error(errno, path);
+}
+
+base::Result<net::KeyPair> hollow_kubelet_client() {
+    static const auto pair = []() -> base::Result<net::KeyPair> {
+        TRY(const net::KeyPair ca, net::make_ca("hollow-kubelet-client-ca"));
+        return net::issue_certificate(ca, {.common_name = "hollow-kubelet-client", .client = true});
+    }();
+    return pair;
 }
 
 base::Status ApiRole::check(Config config) {

@@ -8,6 +8,7 @@
 #include "client/client.h"
 #include "hosts/supervisor/role_channel.h"
 #include "kvstore/remote_client.h"
+#include "net/pki.h"
 #include "net/server.h"
 #include "tools/coxswain/config.h"
 #include "tools/coxswain/store_role.h"
@@ -19,6 +20,10 @@ base::Result<apiserver::encryption::Options> encryption_options(const Config& co
 
 // For the datastore at --store. InvalidArgument names the flag.
 base::Result<kvstore::RemoteClientOptions> remote_store_options(const Config& config);
+
+// What an API server without --kubelet-client-certificate presents to the hollow nodes of its own
+// process. It is the same for all calls, and nothing else trusts it. Any thread.
+base::Result<net::KeyPair> hollow_kubelet_client();
 
 class ApiRole {
   public:

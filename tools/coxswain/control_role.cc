@@ -223,6 +223,10 @@ struct RunningControlRole final : ControlRole {
         options.prefix = config.hollow.node_prefix;
         options.start_delay = base::Millis(config.hollow.start_delay_ms);
         if (!config.insecure) options.kubelets.authority.file = config.tls.ca;
+        if (!config.insecure && member.api != nullptr && config.api.kubelet_certificate.empty()) {
+            TRY(const net::KeyPair own, hollow_kubelet_client());
+            options.kubelets.authority = net::PemSource::from_text(own.certificate);
+        }
         options.kubelets.address = config.hollow.kubelet_address;
         options.kubelets.logs_file = config.hollow.logs_file;
         options.kubelets.exec_file = config.hollow.exec_file;
