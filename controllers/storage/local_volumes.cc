@@ -44,6 +44,10 @@ base::Result<std::shared_ptr<Volume>> local_volume_for(const Claim& claim,
         return base::invalid_argument(
             "a local volume needs a StorageClass with WaitForFirstConsumer, and a pod on a worker "
             "that coxctl has set up");
+    // The PVC's author can write its annotations.
+    if (storage->provisioner() != api::kLocalProvisioner)
+        return base::invalid_argument("the StorageClass " + storage->metadata().name() +
+                                      " has another provisioner than " + api::kLocalProvisioner);
     if (wanted.volumemode() == "Block" || wanted.has_selector() || wanted.has_datasourceref() ||
         std::ranges::any_of(wanted.accessmodes(),
                             [](const std::string& mode) { return mode.ends_with("Many"); }))

@@ -23,6 +23,14 @@ namespace {
 
 constexpr std::uint64_t kFullMiB = 64;
 
+// A mount point has the mode of its file system's root, which is usually open to all users.
+base::Status keep_private(const std::string& directory) {
+    struct stat info {};
+    if (::stat(directory.c_str(), &info) != 0 || (info.st_mode & 0077) == 0) return {};
+    return ::chmod(directory.c_str(), 0700) == 0 ? base::Status()
+                                                 : base::errno_error(errno, "chmod " + directory);
+}
+
 base::Status create_volume_directory(const std::string& path) {
     // Any user of the pod may write. On the host, its parent keeps others out.
     const mode_t mask = ::umask(0);
@@ -57,6 +65,7 @@ base::Result<const char*> serve_volume(const json::value& volume, const std::str
 
 base::Status serve_volumes(const json::value& node, const VolumeReader& read,
                            const std::string& directory, json::object* annotations) {
+    TRY_VOID(keep_private(directory));
     base::Status out;
     for (const auto& [key, state] : object_at(node, "/metadata/annotations")) {
         if (!key.starts_with(api::kVolumeAnnotation)) continue;

@@ -14,7 +14,7 @@ namespace tools {
 using VolumeReader = std::function<base::Result<boost::json::value>(const std::string& name)>;
 
 // Creates and deletes directories in `directory`, and adds the responses to `annotations`. One
-// volume's failure does not hold up the others.
+// volume's failure does not hold up the others. Each call closes `directory` to other users.
 base::Status serve_volumes(const boost::json::value& node, const VolumeReader& read,
                            const std::string& directory, boost::json::object* annotations);
 

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "api/proto/storage_v1.pb.h"
 #include "api/worker_names.h"
 #include "controllers/storage/volumes.h"
 #include "test/controllers/fixture.h"
@@ -29,6 +30,26 @@ class LocalVolumesTest : public test::Cluster {
         out->mutable_spec()->set_persistentvolumereclaimpolicy("Delete");
         out->mutable_status()->set_phase(phase);
         server_->put(out);
+    }
+
+    // The PVC's annotations ask for a local volume.
+    void add_claim_with_class(const std::string& name, const char* provisioner) {
+        auto storage = std::make_shared<api::storage::StorageClass>();
+        storage->mutable_metadata()->set_name(name);
+        storage->set_provisioner(provisioner);
+        server_->put(storage);
+        auto claim = std::make_shared<controllers::Claim>();
+        claim->mutable_metadata()->set_namespace_("default");
+        claim->mutable_metadata()->set_name(name);
+        claim->mutable_metadata()->set_uid(name);
+        auto& notes = *claim->mutable_metadata()->mutable_annotations();
+        notes["volume.kubernetes.io/storage-provisioner"] = api::kLocalProvisioner;
+        notes["volume.kubernetes.io/selected-node"] = "w";
+        claim->mutable_spec()->set_storageclassname(name);
+        claim->mutable_spec()->add_accessmodes("ReadWriteOnce");
+        auto& requests = *claim->mutable_spec()->mutable_resources()->mutable_requests();
+        requests["storage"].set_string("1Mi");
+        server_->put(claim);
     }
 
     std::size_t requests(const std::string& value) const {
@@ -65,6 +86,18 @@ TEST_F(LocalVolumesTest, ANodeNamesOnlySomeOfThePvsThatWait) {
         EXPECT_EQ(api::annotation(*volume, api::kHasDirectory), "true");
         EXPECT_EQ(volume->metadata().finalizers_size(), 1);
         co_await stop();
+    });
+}
+
+TEST_F(LocalVolumesTest, OnlyAStorageClassSelectsTheProvisioner) {
+    test::on_loop(loop_, [this]() -> base::Awaitable<void> {
+        add_claim_with_class("a", "kubernetes.io/no-provisioner");
+        add_claim_with_class("b", api::kLocalProvisioner);
+        co_await start_controller();
+        EXPECT_TRUE(
+            co_await test::eventually([&] { return server_->find<Volume>("pvc-b") != nullptr; }));
+        co_await stop();
+        EXPECT_EQ(server_->find<Volume>("pvc-a"), nullptr);
     });
 }
 
