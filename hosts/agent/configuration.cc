@@ -61,7 +61,8 @@ NodeResult read_node_config(const RunningNode& node, const json::value& /*reques
     const std::string file = node.host.files().path(kOverridesFile);
     TRY_VOID(check_settings_text(base::read_file(file).value_or(""), file));
     return json::value_from(NodeConfig{config, confirmed, node.options.directory, node.host.state(),
-                                       node.follower->bases(), overrides});
+                                       node.follower->bases(), overrides,
+                                       node.follower->reloads_manifests()});
 }
 
 NodeResult check_node_config(const RunningNode& node, const json::value& request) {

@@ -79,7 +79,10 @@ base::Result<bool> SpecFollower::step(const hosts::Keyring& keyring, bool is_loc
                          .rollout = stored.rollout.id,
                          .is_locked = is_locked};
     const FollowStep next = next_follow_step(in);
+    if (next == FollowStep::kSettle) committed_ = stored.spec;
     if (next == FollowStep::kCatchUp) {
+        TRY(const bool is_reloaded, reload_manifests(stored.spec));
+        if (is_reloaded) return false;
         const base::Status done = catch_up(stored, in.committed);
         // The next process keeps the datastore member running, but starts no API server.
         if (!done && may_serve_ && host_.settings()) restart_self();
@@ -115,6 +118,27 @@ base::Status SpecFollower::catch_up(const StoredSpec& stored, const Spec& target
     return try_config(config, stored.spec, AppliedSpec::kItself, kOwnTrialTime);
 }
 
+base::Result<bool> SpecFollower::reload_manifests(const Spec& spec) {
+    if (!committed_ || !differ_only_in_manifests(*committed_, spec)) return false;
+    if (ConfigTrial(paths_.directory).patience()) return false;
+    const Spec target = resolve_spec(spec, paths_);
+    // A manual edit stays, and still waits for a restart.
+    TRY(const std::string current, base::read_file(host_.config_file()));
+    TRY(const std::string on_disk, converged(current, applied_.bases, target));
+    TRY(const std::string running, converged(running_, applied_.bases, target));
+    TRY(const Spec own, parse_spec(running_, host_.config_file()));
+    TRY_VOID(install_spec_files(spec, paths_.directory));
+    AppliedSpec applied = applied_;
+    applied.extend(own, on_disk, target, AppliedSpec::kItself);
+    TRY_VOID(store(applied));
+    TRY_VOID(base::write_file_atomic(host_.config_file(), on_disk, 0600));
+    running_ = running;
+    committed_ = spec;
+    remove_unused_spec_files(paths_.directory, started_with_ + running_ + on_disk);
+    LOG_INFO("config", "the manifests of the cluster specification have changed");
+    return true;
+}
+
 base::Status SpecFollower::try_config(const std::string& config, const Spec& spec,
                                       const std::string& by, base::Millis patience) {
     if (base::g_is_exiting) return base::unavailable("the server is shutting down");
@@ -142,7 +166,7 @@ void SpecFollower::restart() {
 base::Status SpecFollower::confirm() const {
     TRY_VOID(ConfigTrial(paths_.directory).confirm());
     TRY(const std::string config, base::read_file(host_.config_file()));
-    remove_unused_spec_files(paths_.directory, running_ + config);
+    remove_unused_spec_files(paths_.directory, started_with_ + running_ + config);
     return {};
 }
 

@@ -3,6 +3,7 @@
 // thread for changes of config.yaml, except where noted.
 
 #include <atomic>
+#include <optional>
 
 #include "hosts/node/master_host.h"
 #include "hosts/settings/convergence.h"
@@ -25,6 +26,10 @@ class SpecFollower {
     // Returns whether there was a trial. If so, it restarts the server.
     base::Result<bool> revert(const std::string& reason);
 
+    // The config.yaml that the server runs.
+    const std::string& running() const { return running_; }
+    // Whether it would follow a change of the manifests alone without a restart.
+    bool reloads_manifests() const { return committed_.has_value(); }
     const std::vector<Spec>& bases() const { return applied_.bases; }
     // Why this node cannot catch up, or "".
     const std::string& problem() const { return problem_; }
@@ -36,15 +41,19 @@ class SpecFollower {
 
   private:
     SpecFollower(MasterHost host, std::string config)
-        : host_(std::move(host)), running_(std::move(config)) {}
+        : host_(std::move(host)), started_with_(config), running_(std::move(config)) {}
 
     base::Result<bool> step(const hosts::Keyring& keyring, bool is_locked);
     base::Status catch_up(const StoredSpec& stored, const Spec& target);
+    // Returns false if `spec` needs a restart.
+    base::Result<bool> reload_manifests(const Spec& spec);
     void restart();
     base::Status store(const AppliedSpec& applied);
 
     const MasterHost host_;
-    const std::string running_;
+    const std::string started_with_;  // the server has the paths of its files
+    std::string running_;             // means the same, except for the manifests
+    std::optional<Spec> committed_;   // what `running_` follows, once that is known
     const base::SteadyTime opened_ = std::chrono::steady_clock::now();
     NodePaths paths_;
     AppliedSpec applied_;

@@ -46,9 +46,10 @@ base::Result<TextByName> comparable_settings(const RunningNode& node) {
         return text;
     };
     TextByName out;
-    for (const auto& [key, values] : node.settings) {
+    const Spec settings = node.settings();
+    for (const auto& [key, values] : settings) {
         if (may_differ(key)) continue;
-        out[key] = portable(show_setting(node.settings, key));
+        out[key] = portable(show_setting(settings, key));
         if (content_of(key) != Content::kPolicy && content_of(key) != Content::kPublicPolicy)
             continue;
         const auto content = base::read_file(comma_separated(values));
@@ -67,7 +68,7 @@ std::vector<CertificateReport> certificate_facts(const RunningNode& node) {
     const hosts::HostFiles& files = node.host.files();
     std::set<std::string> paths{files.master(), files.kubelet_client(), files.authority(),
                                 files.users_authority()};
-    for (const auto& [key, values] : node.settings)
+    for (const auto& [key, values] : node.settings())
         if (content_of(key) == Content::kCertificate) paths.insert(values.begin(), values.end());
     paths.erase("");
     std::vector<CertificateReport> out;
@@ -200,7 +201,7 @@ NodeResult report_node(const RunningNode& node, const json::value& /*request*/) 
         .time = std::chrono::duration<double>(hosts::Clock::now().time_since_epoch()).count(),
         .disk = disk_report(node.host.data_dir()),
         .certificates = certificate_facts(node),
-        .edited = on_disk ? differing_keys(node.settings, *on_disk)
+        .edited = on_disk ? differing_keys(node.settings(), *on_disk)
                           : std::vector<std::string>{"a syntax error"},
         .behind = node.follower->problem(),
         .trial = {trial.patience().has_value(), trial.failure()},

@@ -198,6 +198,8 @@ class Agent final : public NodeAgent {
     base::Millis reconcile(const etcdserverpb::RangeResponse& found) {
         constexpr base::Millis kSoon{2000}, kPeriod{60'000};
         if (!node_.host.serves_api()) return kPeriod;
+        // Or the end of a run with the previous manifests would count for the new ones.
+        if (is_reconciling_) return kSoon;
         const auto now = std::chrono::steady_clock::now();
         const std::int64_t revision = found.kvs().empty() ? 0 : found.kvs(0).mod_revision();
         // The Keeper and the API server act first.
@@ -242,14 +244,13 @@ class Agent final : public NodeAgent {
 base::Result<std::unique_ptr<NodeAgent>> NodeAgent::start(base::Loop& loop, Options options) {
     TRY(MasterHost host, MasterHost::open(options.directory));
     TRY(std::string config, base::read_file(host.config_file()));
-    TRY(Spec settings, host.settings());
     TRY(Config values, host.config());
     TRY(Spec overrides, read_overrides(options.directory));
     TRY(auto follower, SpecFollower::open(host, std::move(config)));
     return std::make_unique<Agent>(
-        loop, RunningNode{std::move(host), std::move(settings), std::move(values),
-                          std::move(overrides), base::hex_encode(base::random_bytes(8)),
-                          std::move(options), std::move(follower)});
+        loop, RunningNode{std::move(host), std::move(values), std::move(overrides),
+                          base::hex_encode(base::random_bytes(8)), std::move(options),
+                          std::move(follower)});
 }
 
 }  // namespace tools

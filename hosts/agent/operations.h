@@ -16,12 +16,18 @@ namespace tools {
 // As of the server's start. Immutable, except for the follower.
 struct RunningNode {
     MasterHost host;
-    Spec settings;  // with the overrides
-    Config values;  // what those mean
+    Config values;  // what its settings mean
     Spec overrides;
     std::string process;  // random
     NodeAgent::Options options;
     std::unique_ptr<SpecFollower> follower;
+
+    // Those in effect, with the overrides. On the follower's thread.
+    Spec settings() const {
+        Spec out = overrides;
+        out.merge(parse_spec(follower->running(), "").value_or(Spec()));
+        return out;
+    }
 };
 
 using NodeResult = base::Result<boost::json::value>;

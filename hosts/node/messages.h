@@ -105,7 +105,9 @@ struct NodeConfig {
     std::string state;
     std::vector<Spec> bases;  // as in AppliedSpec
     Spec overrides;
+    bool reloads_manifests = false;  // as in SpecFollower
 };
-BOOST_DESCRIBE_STRUCT(NodeConfig, (), (config, confirmed, directory, state, bases, overrides))
+BOOST_DESCRIBE_STRUCT(NodeConfig, (),
+                      (config, confirmed, directory, state, bases, overrides, reloads_manifests))
 
 }  // namespace tools

@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <boost/algorithm/string/replace.hpp>
 #include <filesystem>
 #include <set>
@@ -10,11 +11,18 @@
 #include "api/status.h"
 #include "base/abandon.h"
 #include "base/file.h"
+#include "hosts/objects/manifest_fields.h"
+#include "hosts/settings/config_reader.h"
 #include "net/http.h"
 
 namespace tools {
 
 namespace {
+
+constexpr const char* kRbacPath = "/apis/rbac.authorization.k8s.io/v1";
+
+// Returns the text of a file that the setting `manifests` names.
+using ManifestReader = std::function<base::Result<std::string>(const std::string& path)>;
 
 struct SpecObject {
     std::string origin;  // for errors
@@ -42,9 +50,9 @@ base::Status collect_objects(json::value value, std::vector<json::value>* out) {
     return {};
 }
 
-base::Result<std::vector<json::value>> objects_in_file(const Config& config,
+base::Result<std::vector<json::value>> objects_in_file(const ManifestReader& read,
                                                        const std::string& path) {
-    TRY(const std::string text, read_spec_file(config, path));
+    TRY(const std::string text, read(path));
     TRY(auto documents, api::read_yaml_documents(text, path));
     std::vector<json::value> out;
     for (json::value& document : documents)
@@ -61,12 +69,13 @@ std::string identity_of(const json::value& object) {
                        string_at(object, "/metadata/name"));
 }
 
-base::Result<std::vector<SpecObject>> read_spec_objects(const Config& config) {
+base::Result<std::vector<SpecObject>> read_objects(const Config& config,
+                                                   const ManifestReader& read) {
     std::vector<SpecObject> out;
     std::set<std::string> seen;
     for (const std::string& path : config.workers.manifests) {
         const std::string file = std::filesystem::path(path).filename().string();
-        TRY(auto objects, in_context(objects_in_file(config, path), file));
+        TRY(auto objects, in_context(objects_in_file(read, path), file));
         for (int number = 1; json::value & object : objects) {
             for (const std::string_view field : {"/apiVersion", "/kind", "/metadata/name"})
                 if (string_at(object, field).empty())
@@ -78,9 +87,6 @@ base::Result<std::vector<SpecObject>> read_spec_objects(const Config& config) {
             // Two versions of one object would replace each other without end.
             if (!seen.insert(identity_of(object)).second)
                 return base::invalid_argument(fmt::format("{}: {} occurs twice", file, name));
-            // The output of kubectl get has these, and server-side apply would fail on them.
-            for (const std::string_view field : {"resourceVersion", "uid", "managedFields"})
-                object.at("metadata").as_object().erase(field);
             out.push_back({fmt::format("{}: {}", file, name), std::move(object)});
             ++number;
         }
@@ -88,19 +94,125 @@ base::Result<std::vector<SpecObject>> read_spec_objects(const Config& config) {
     return out;
 }
 
-base::Status apply_spec_object(const ApiEndpoint& api, const json::value& object,
-                               std::map<std::string, json::value>* discovery) {
-    TRY(const std::string collection, find_collection(api, object, discovery));
-    if (collection.empty())
-        return base::not_found(
-            fmt::format("{:?} has no such kind", string_at(object, "/apiVersion")));
-    const auto applied = api.call(
-        "APPLY",
-        fmt::format("{}/{}?force=true&fieldManager=coxswain-manifests&fieldValidation=Strict",
-                    collection, net::percent_encode(string_at(object, "/metadata/name"))),
-        object);
+base::Result<std::vector<SpecObject>> installed_objects(const Config& config) {
+    return read_objects(config, std::bind_front(read_spec_file, std::cref(config)));
+}
+
+base::Result<std::vector<SpecObject>> objects_of(const Spec& spec) {
+    Spec one;
+    copy_setting(spec, "manifests", &one);
+    TRY(const Config config, config_of(one));
+    return read_objects(config, [&](const std::string& key) -> base::Result<std::string> {
+        return spec_file(spec, key);
+    });
+}
+
+base::Status force_apply(const ApiEndpoint& api, const std::string& path, const json::value& object,
+                         bool is_dry_run = false) {
+    const auto applied =
+        api.call("APPLY",
+                 fmt::format("{}?force=true&fieldManager={}&fieldValidation=Strict{}", path,
+                             kManifestManager, is_dry_run ? "&dryRun=All" : ""),
+                 object);
     // Without the request's path, for which a condition has no room.
     return applied ? base::Status() : api::from_status(api::to_status(applied.error()));
+}
+
+struct ManifestApplier {
+    ApiEndpoint api;
+    std::string secret;  // for fields_to_apply()
+    bool is_dry_run = false;
+    std::map<std::string, json::value> discovery;
+
+    base::Status apply(const json::value& object) {
+        TRY(const std::string collection, find_collection(api, object, &discovery));
+        if (collection.empty())
+            return base::invalid_argument(
+                fmt::format("{:?} has no such kind", string_at(object, "/apiVersion")));
+        const std::string path =
+            collection + "/" + net::percent_encode(string_at(object, "/metadata/name"));
+        const auto live = api.call("GET", path);
+        if (!live && !api::is_not_found(live.error())) return live.error();
+        return force_apply(api, path, fields_to_apply(object, live.value_or(nullptr), secret),
+                           is_dry_run);
+    }
+};
+
+// Whether `definition` is the CRD or the APIService that serves `object`.
+bool defines(const json::value& definition, const json::value& object) {
+    const std::string kind = string_at(definition, "/kind");
+    const std::string group = string_at(definition, "/spec/group");
+    if (!string_at(object, "/apiVersion").starts_with(group + "/")) return false;
+    return kind == "APIService" ||
+           (kind == "CustomResourceDefinition" &&
+            string_at(definition, "/spec/names/kind") == string_at(object, "/kind"));
+}
+
+bool creates_namespace_of(const json::value& other, const json::value& object) {
+    return string_at(other, "/kind") == "Namespace" &&
+           string_at(other, "/metadata/name") == string_at(object, "/metadata/namespace");
+}
+
+// Whether the API server may accept `object` once the `others` are applied.
+bool may_be_cured(const base::Error& error, const json::value& object,
+                  const std::vector<SpecObject>& others) {
+    // Admission depends on objects such as ServiceAccounts, PriorityClasses and quotas.
+    if (error.code == base::Code::kPermissionDenied) return true;
+    return std::ranges::any_of(others, [&](const SpecObject& other) {
+        return defines(other.json, object) ||
+               (api::is_not_found(error) && creates_namespace_of(other.json, object));
+    });
+}
+
+// `binding` is in the cluster. Only a RoleBinding has a namespace there.
+bool has_left(const json::value& binding, const std::vector<SpecObject>& objects) {
+    const auto is_ours = [](const json::value& entry) {
+        return string_at(entry, "/manager") == kManifestManager;
+    };
+    const auto names_it = [&](const SpecObject& one) {
+        if (string_at(binding, "/kind") == "RoleBinding")
+            return identity_of(one.json) == identity_of(binding);
+        return value_at(one.json, "/kind") == value_at(binding, "/kind") &&
+               value_at(one.json, "/metadata/name") == value_at(binding, "/metadata/name");
+    };
+    // A copy that a person has made has the label, but not the manager.
+    return std::ranges::any_of(array_at(binding, "/metadata/managedFields"), is_ours) &&
+           std::ranges::none_of(objects, names_it);
+}
+
+base::Status withdraw_binding(const ApiEndpoint& api, const json::value& binding) {
+    const std::string name = string_at(binding, "/metadata/name");
+    const std::string space = string_at(binding, "/metadata/namespace");
+    const std::string path =
+        fmt::format("{}/{}/{}", kRbacPath,
+                    space.empty() ? "clusterrolebindings" : "namespaces/" + space + "/rolebindings",
+                    net::percent_encode(name));
+    // The cluster needs its own bindings, so they lose only what the manifest has changed.
+    if (object_at(binding, "/metadata/labels").contains("kubernetes.io/bootstrapping") ||
+        name.starts_with("coxswain:") || name.starts_with("kubeadm:"))
+        return force_apply(api, path,
+                           json::object{{"apiVersion", value_at(binding, "/apiVersion")},
+                                        {"kind", value_at(binding, "/kind")},
+                                        {"metadata", json::object{{"name", name}}},
+                                        {"roleRef", value_at(binding, "/roleRef")}});
+    const auto deleted = api.call("DELETE", path);
+    return deleted || api::is_not_found(deleted.error()) ? base::Status() : deleted.error();
+}
+
+void withdraw_bindings(const ApiEndpoint& api, const std::vector<SpecObject>& objects,
+                       std::vector<base::Error>* errors) {
+    for (const char* resource : {"clusterrolebindings", "rolebindings"}) {
+        const auto list = api.call(
+            "GET", fmt::format("{}/{}?labelSelector={}", kRbacPath, resource, kManifestBinding));
+        std::vector<json::value> bindings;
+        const base::Status read = list ? collect_objects(*list, &bindings) : list.error();
+        if (!read) errors->push_back(read.error());
+        for (const json::value& binding : bindings) {
+            if (base::g_is_exiting || !has_left(binding, objects)) continue;
+            if (const base::Status done = withdraw_binding(api, binding); !done)
+                errors->push_back(done.error());
+        }
+    }
 }
 
 }  // namespace
@@ -113,22 +225,52 @@ base::Result<std::string> read_spec_file(const Config& config, const std::string
 }
 
 base::Status check_spec_manifests(const Config& config) {
-    TRY_VOID(in_context(read_spec_objects(config), "manifests"));
+    TRY_VOID(in_context(installed_objects(config), "manifests"));
     return {};
 }
 
+base::Result<std::vector<std::string>> rejected_manifests(const MasterHost& host,
+                                                          const SpecChange& change) {
+    const auto may_matter = [](const std::string& key) {
+        return key == "manifests" || key.starts_with(kSpecFiles);
+    };
+    // A restart or an upgrade must work with whatever is stored.
+    if (std::ranges::none_of(differing_keys(change.from, change.to), may_matter))
+        return std::vector<std::string>();
+    const auto before = objects_of(change.from).value_or(std::vector<SpecObject>());
+    TRY(auto changed, in_context(objects_of(change.to), "manifests"));
+    std::erase_if(changed, [&](const SpecObject& one) {
+        return std::ranges::count(before, one.json, &SpecObject::json) > 0;
+    });
+    ManifestApplier applier{.api = {host.api_url(), host.api_tls()}, .is_dry_run = true};
+    std::vector<std::string> out;
+    for (const SpecObject& object : changed) {
+        const base::Status done = applier.apply(object.json);
+        if (done || may_be_cured(done.error(), object.json, changed)) continue;
+        out.push_back(fmt::format("manifests: {}: {}", object.origin, done.error().message));
+        // Each of the others would wait as long.
+        if (done.error().code == base::Code::kUnavailable ||
+            done.error().code == base::Code::kDeadlineExceeded)
+            break;
+    }
+    return out;
+}
+
 base::Status apply_spec_manifests(const MasterHost& host) {
-    // Short, because a shutdown waits for it.
-    const ApiEndpoint api{host.api_url(), host.api_tls(), base::Millis(5000)};
     TRY(const Config config, host.config());
-    TRY(const auto objects, read_spec_objects(config));
-    std::map<std::string, json::value> discovery;
+    TRY(const auto objects, installed_objects(config));
+    TRY(const hosts::Keyring keyring, host.files().open_keyring());
+    // The timeout is short, because a shutdown waits for it.
+    ManifestApplier applier{.api = {host.api_url(), host.api_tls(), base::Millis(5000)},
+                            .secret = keyring.accounts};
     std::vector<base::Error> errors;
     for (const SpecObject& object : objects) {
-        if (base::g_is_exiting) break;
-        const base::Status done = apply_spec_object(api, object.json, &discovery);
+        if (base::g_is_exiting) return {};
+        const base::Status done = applier.apply(object.json);
         if (!done) errors.push_back(done.error().with_context(object.origin));
     }
+    // Last, so that a renamed binding leaves no gap.
+    withdraw_bindings(applier.api, objects, &errors);
     if (errors.empty()) return {};
     if (errors.size() == 1) return errors[0];
     return base::Error{errors[0].code, fmt::format("{} objects failed, first {}", errors.size(),

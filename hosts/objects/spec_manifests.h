@@ -14,9 +14,15 @@ base::Result<std::string> read_spec_file(const Config& config, const std::string
 // file and the object.
 base::Status check_spec_manifests(const Config& config);
 
-// With server-side apply, which overrules other managers. It tries all objects, and returns the
+// What the API server would reject of the objects that `change` adds or edits, a sentence for each.
+// It leaves out what the other objects may cure, such as a missing Namespace or CRD. The two
+// specifications are not resolved.
+base::Result<std::vector<std::string>> rejected_manifests(const MasterHost& host,
+                                                          const SpecChange& change);
+
+// With server-side apply, by the rules of manifest_fields.h. It tries all objects, and returns the
 // first error with the number of failures, so an object that precedes its Namespace or its CRD
-// needs another call. It deletes nothing.
+// needs another call. Of the objects that have left the manifests, it deletes only the bindings.
 base::Status apply_spec_manifests(const MasterHost& host);
 
 // The path of the collection for `object`, by default in the namespace default. Empty if the API

@@ -53,8 +53,12 @@ base::Result<NodePlan> plan_node(const PlanInput& in, const RolloutRecord& recor
     TRY(const Spec after, parse_spec(out.after, "config.yaml"));
     out.changes_encryption =
         !agree_on(after, own, kEncryptionKey) || !agree_on(after, before, kEncryptionKey);
-    out.needs_restart = record.restarts_all || out.after != out.before || !report.edited.empty() ||
-                        report.trial.active;
+    // The node then rewrites its config.yaml by itself, after the commit.
+    const bool reloads = files.reloads_manifests && !record.resets_overrides &&
+                         out.undone == out.before &&
+                         differ_only_in_manifests(in.stored.spec, record.to);
+    out.needs_restart = record.restarts_all || (out.after != out.before && !reloads) ||
+                        !report.edited.empty() || report.trial.active;
     return out;
 }
 

@@ -31,7 +31,7 @@ struct NodePlan {
     Spec committed;      // the current specification, resolved for it
     Spec specified;      // the new one
     Spec overrides;
-    // Also true if it does not run `before`, or that is still on trial.
+    // Also true if it does not run `before`, or that is still on trial. Manifests need none.
     bool needs_restart = false;
     bool changes_encryption = false;
 };

@@ -12,6 +12,7 @@
 #include "hosts/node/host_api.h"
 #include "hosts/node/host_store.h"
 #include "hosts/objects/cluster_profile.h"
+#include "hosts/objects/spec_manifests.h"
 #include "hosts/operations/plan.h"
 #include "hosts/operations/upgrade.h"
 #include "hosts/settings/hazards.h"
@@ -84,6 +85,12 @@ base::Result<PlanInput> read_plan_input(const MasterHost& host, const RolloutOpt
     return in;
 }
 
+base::Status add_manifest_hazards(const MasterHost& host, RolloutPlan* plan) {
+    TRY(const auto rejected, rejected_manifests(host, {plan->from, plan->record.to}));
+    plan->hazards.insert(plan->hazards.end(), rejected.begin(), rejected.end());
+    return {};
+}
+
 class Rollout final : public RollingChange {
   public:
     Rollout(const MasterHost& host, const RolloutOptions& options)
@@ -145,7 +152,10 @@ class Rollout final : public RollingChange {
         if (!plan_.record.restarts_all) fmt::print("{}", text);
         (void)std::fflush(stdout);
         for (const auto& [name, one] : plan_.nodes)
-            if (one.needs_restart) TRY_VOID(check_on(name, one));
+            if (one.needs_restart || one.after != one.before) TRY_VOID(check_on(name, one));
+        // Those of a recorded rollout were accepted when it began.
+        if (in.stored.rollout.id.empty() || in.stored.rollout.to != plan_.record.to)
+            TRY_VOID(add_manifest_hazards(host_, &plan_));
         const Spec &from = plan_.from, &to = plan_.record.to;
         replaced_ = in.stored.rollout;
         if (begins_upgrade())
@@ -237,9 +247,20 @@ class Rollout final : public RollingChange {
     }
 
     base::Status finish(bool commits) override {
-        return change_stored_spec(host_, [&](StoredSpec* stored) {
+        TRY_VOID(change_stored_spec(host_, [&](StoredSpec* stored) {
             return stored->finish(plan_.record, plan_.from, commits);
+        }));
+        for (const auto& [name, one] : plan_.nodes)
+            if (commits && !one.needs_restart && one.after != one.before) await_reload(name, one);
+        return {};
+    }
+
+    void await_reload(const std::string& name, const NodePlan& one) const {
+        const bool has_reloaded = retry_for(kMaxCheckTime, [&] {
+            const auto now = ask_node<NodeConfig>(host_, nodes_.at(name), "config-read");
+            return now && now->config != one.before;
         });
+        if (!has_reloaded) say("{} does not have the new manifests yet", name);
     }
 
     // Returns the report of the restarted node.
@@ -298,7 +319,8 @@ base::Status print_spec_diff(const MasterHost& host, const RolloutOptions& optio
     TRY(const RolloutOptions complete, with_file_read(options));
     const Facts facts = gather_facts(host, {RollingChange::kMaxCheckTime, true});
     TRY(const PlanInput in, read_plan_input(host, complete, facts));
-    TRY(const RolloutPlan plan, plan_rollout(in));
+    TRY(RolloutPlan plan, plan_rollout(in));
+    TRY_VOID(add_manifest_hazards(host, &plan));
     TRY(const std::string text, plan_text(plan, as_json));
     fmt::print("{}", text);
     for (const std::string& hazard : plan.hazards)

@@ -289,6 +289,19 @@ std::vector<std::string> differing_keys(const Spec& a, const Spec& b) {
     return {keys.begin(), keys.end()};
 }
 
+bool differ_only_in_manifests(Spec a, Spec b) {
+    std::vector<std::string> keys{"manifests"};
+    for (const Spec* side : {&a, &b})
+        for (const auto& [key, values] : files_of(*side))
+            if (is_manifest(*side, key)) keys.push_back(key);
+    for (const std::string& key : keys) {
+        a.erase(key);
+        b.erase(key);
+    }
+    // Another setting may name one of those files too.
+    return a == b && undefined_file(a).empty();
+}
+
 Spec default_settings(const NodePaths& node) {
     return {{"service-account-issuer", {"https://kubernetes.default.svc.cluster.local"}},
             {"snapshot-dir", {node.state + "/snapshots"}},

@@ -60,6 +60,9 @@ bool agree_on(const Spec& a, const Spec& b, const std::string& key);
 void copy_setting(const Spec& from, const std::string& key, Spec* to);
 // The keys that only one has, or whose values differ.
 std::vector<std::string> differing_keys(const Spec& a, const Spec& b);
+// Whether a server that runs `a` also runs `b`: they differ at most in their manifests, which it
+// reads again for each use.
+bool differ_only_in_manifests(Spec a, Spec b);
 
 // If it is set, coxctl can add workers, and Nodes get pod CIDRs by default.
 inline constexpr const char* kPodNetworkKey = "pod-network";

@@ -126,7 +126,8 @@ void declare_process(Config& c, SettingGroups& table) {
         {"manifests",
          list(c.workers.manifests),
          "Files of the specification, each as $FILES/NAME, with Kubernetes objects that the "
-         "control plane applies, and applies again every minute. It deletes no object.",
+         "control plane applies, and applies again every minute. Of the objects that "
+         "leave them, it deletes only the RBAC bindings.",
          {.commands = kServer, .scope = Scope::kCluster}},
         {"vip",
          checked(text(c.store.vip, "ADDRESS"), check_vip_address),

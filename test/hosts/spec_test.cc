@@ -57,6 +57,20 @@ TEST(Spec, AManifestKeepsItsText) {
     EXPECT_EQ(*base::read_file(resolve_spec(*spec, {*directory, ""}).at("manifests").back()), text);
 }
 
+TEST(Spec, OnlyFilesThatNoOtherSettingNamesAreMereManifests) {
+    const Spec before{{"manifests", {"$FILES/a"}}, {"$FILES/a", {"cp $FILES/x ."}}};
+    const auto with = [](Spec spec, const std::string& key, const std::string& value) {
+        spec[key] = {value};
+        return spec;
+    };
+    EXPECT_TRUE(differ_only_in_manifests({}, before));
+    EXPECT_TRUE(differ_only_in_manifests(before, with(before, "$FILES/a", "2")));
+    EXPECT_FALSE(differ_only_in_manifests(before, with(before, "$FILES/b", "2")));
+    EXPECT_FALSE(differ_only_in_manifests(before, with(before, "event-ttl", "2h")));
+    const Spec shared = with(before, "audit-policy-file", "$FILES/a");
+    EXPECT_FALSE(differ_only_in_manifests(shared, with(shared, "$FILES/a", "2")));
+}
+
 TEST(Spec, BadFilesAreRejected) {
     const auto directory = *make_temporary_directory();
     ASSERT_TRUE(base::write_file_atomic(*directory + "/binary", "\xff"));

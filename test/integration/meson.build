@@ -35,7 +35,7 @@ foreach name : ['etcd_api', 'etcd_auth', 'member', 'removal', 'leadership', 'kee
     'encryption_file', 'encryption_hosts', 'flow_control', 'handshakes', 'overload', 'sso', 'external_access', 'admission_config', 'admission_scope', 'server_files', 'dual_stack',
     'dual_stack_controllers', 'devices', 'upstream_flags', 'revocation', 'hardening', 'migration', 'migration_systemd', 'egress', 'limits', 'launchers', 'local_cluster', 'simulate',
     'simulate_inputs', 'simulate_model', 'simulate_check', 'simulate_gate', 'simulate_manifests', 'simulate_mutation', 'cluster_run', 'old_objects', 'write_semantics', 'api_surface', 'emulation',
-    'as_etcd', 'replace_etcd', 'libraries',
+    'as_etcd', 'kubelet_trust', 'manifests', 'replace_etcd', 'libraries',
     'object_invariants', 'tenants', 'cluster_chaos', 'bench_etcd', 'election', 'separate_local', 'separate_hosts', 'coxctl', 'coxctl_habits']
   test(name, in_own_network, args: [python.full_path(), files(name + '_test.py')], protocol: 'tap', timeout: 600,
     suite: ['integration'] + (name in sanitized ? ['asan'] : []), depends: [programs, also_runs.get(name, [])],

@@ -302,7 +302,7 @@ def workers_pull_through_a_proxy_and_a_mirror() -> None:
 def manifests_are_kept_applied() -> None:
     bad = "---\n{apiVersion: v1, kind: ConfigMap, metadata: {name: bad}, colour: red}\n"
     gone = {"registries": None, "$FILES/r.yaml": None, "registry-proxy": None}
-    configure({"$FILES/objects.yaml": bad + "---" + OBJECTS.replace(', b: "2"', ""), **gone})
+    configure({"$FILES/objects.yaml": bad + "---" + OBJECTS.replace(', b: "2"', ""), **gone}, "--force")
 
     def data() -> Any:
         return json.loads(first.field(".data", "-n", "kept", "configmap/c"))
