@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <boost/algorithm/string/trim.hpp>
 
+#include "api/ip.h"
 #include "hosts/settings/config_reader.h"
 #include "hosts/upstream_flags/table.h"
 
@@ -35,10 +36,19 @@ Texts values_in_effect(const SettingDeclaration& setting) {
     return out;
 }
 
+// A wider cluster-cidr still contains the pod CIDR of each Node.
+bool is_kept(const SettingDeclaration& setting, const std::string& value, const Texts& kept) {
+    const auto old = setting.name == "cluster-cidr" ? api::read_cidr(value) : std::nullopt;
+    return std::ranges::any_of(kept, [&](const std::string& text) {
+        const auto cidr = old ? api::read_cidr(text) : std::nullopt;
+        return text == value || (cidr && cidr->length <= old->length && cidr->holds(old->address));
+    });
+}
+
 void add_hazards(const SettingDeclaration& before, const SettingDeclaration& after, Texts* out) {
     const Texts old = values_in_effect(before), kept = values_in_effect(after);
     for (const auto& value : after.traits.harm.empty() ? Texts() : old)
-        if (std::ranges::count(kept, value) == 0)
+        if (!is_kept(after, value, kept))
             out->push_back(
                 fmt::format("{}: removing {} {}.", after.name, value, after.traits.harm));
     for (const auto& path : after.value.is_path() ? after.value.show() : Texts())

@@ -212,6 +212,9 @@ TEST(Rollout, OnlyRemovalsFromStagedAndFixedSettingsAreHazards) {
     };
     EXPECT_EQ(hazards("", "vip: 10.0.0.1"), 0U);
     EXPECT_EQ(hazards("vip: 10.0.0.1", ""), 1U);
+    EXPECT_EQ(hazards("cluster-cidr: 10.244.2.0/23", "cluster-cidr: 10.244.0.0/22"), 0U);
+    EXPECT_EQ(hazards("cluster-cidr: 10.244.0.0/22", "cluster-cidr: 10.244.0.0/23"), 1U);
+    EXPECT_EQ(hazards("cluster-cidr: 10.244.0.0/23", "cluster-cidr: 10.245.0.0/16"), 1U);
     EXPECT_EQ(hazards("", "service-account-issuer: b"), 1U);
     EXPECT_EQ(hazards("", "api-audiences: b"), 1U);
     EXPECT_EQ(hazards("", "authorization-mode: RBAC"), 1U);
