@@ -9,7 +9,7 @@ sources = files(
   'http.cc', 'https_proxy.cc', 'konnectivity.cc', 'long_headers.cc', 'message_inbox.cc', 'pki.cc', 'proxy_protocol.cc', 'resolver.cc', 'server.cc', 'server_exchange.cc',
   'server_h1.cc', 'server_h2.cc', 'spdy.cc', 'spdy_session.cc',
   'tls_context.cc', 'tls_files.cc', 'tls_session.cc', 'transport.cc', 'tunnel.cc',
-  'websocket.cc', 'certificate_names.cc', 'chain_verifier.cc')
+  'websocket.cc', 'accept_failures.cc', 'certificate_names.cc', 'chain_verifier.cc')
 net_lib = static_library('net', joined ? run_command(join, sources, check: true).stdout().strip().split('\n') : sources,
   cpp_pch: 'pch/net_pch.h', cpp_args: net_args,
   dependencies: [base_dep, dep_nghttp2, dependency('zlib', include_type: 'system')])

@@ -7,6 +7,7 @@
 #include <ctime>
 
 #include "base/file.h"
+#include "net/accept_failures.h"
 #include "net/next_worker.h"
 #include "net/proxy_protocol.h"
 #include "net/server_impl.h"
@@ -341,6 +342,7 @@ std::size_t Server::Impl::open_connections() const {
 }
 
 void Server::Impl::warn_of_limit() {
+    note_accept_failure(options.name, "the connection limit is reached");
     const auto now = steady_clock::now();
     if (now < warn_at) return;
     warn_at = now + std::chrono::seconds(10);
@@ -361,6 +363,7 @@ void Server::Impl::accept(Listener* listener) {
             } else if (ec != asio::error::connection_aborted) {
                 // Out of descriptors, most likely: try again when some may have been freed.
                 LOG_WARN("net", "{}: cannot accept: {}", self->options.name, ec.message());
+                note_accept_failure(self->options.name, ec.message());
                 return listener->pause.after(
                     base::Millis(100), [impl = self.get(), listener] { impl->accept(listener); });
             }
@@ -536,6 +539,7 @@ base::Awaitable<void> Server::stop(base::Millis drain) {
     co_await impl->tasks.stop();
     impl->timer.cancel();
     impl->listening = false;
+    note_accept_failure(impl->options.name, "");
 }
 
 ServerStats Server::stats() const {

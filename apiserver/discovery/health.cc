@@ -16,6 +16,7 @@
 #include "base/clock.h"
 #include "client/diagnostics/pages.h"
 #include "kvstore/drained.h"
+#include "net/accept_failures.h"
 
 namespace apiserver {
 namespace {
@@ -144,6 +145,9 @@ void respond_to_balancer(Worker& server, RequestContext& context) {
     if (server.store_probe().is_waiting()) response.headers.set("coxswain-datastore", "waiting");
     // HAProxy sends no new connections to such a server, unless all others are like it.
     if (server.caches().has_undecrypted()) response.headers.set("coxswain-degraded", "decryption");
+    // The check has arrived on an old connection, and those of clients go on working too.
+    if (!net::recent_accept_failure(server.options().http.name).empty())
+        response.headers.set("coxswain-degraded", "connections");
     if (!context.exchange->started()) context.exchange->respond(std::move(response));
 }
 
@@ -183,6 +187,10 @@ std::vector<Worker::HealthCheck> Worker::health_checks(bool readiness) const {
         });
         out.emplace_back("poststarthook/bootstrap", [this] {
             return std::string(all_bootstrapped() && all_complete() ? "" : "not finished");
+        });
+        out.emplace_back("listener", [this] {
+            const std::string reason = net::recent_accept_failure(options().http.name);
+            return reason.empty() ? reason : "cannot accept connections: " + reason;
         });
         out.emplace_back("shutdown", [this] {
             return std::string(stopping_ || leaving_ ? "process is shutting down" : "");

@@ -4,6 +4,7 @@
 
 #include "base/file.h"
 #include "base/random.h"
+#include "net/accept_failures.h"
 #include "test/net/support.h"
 
 namespace net::test {
@@ -110,8 +111,10 @@ TEST(Server, TooManyConnectionsAreClosedAtOnce) {
     RawSocket a(s.port());
     RawSocket b(s.port());
     ASSERT_TRUE(eventually([&] { return s.stats().connections == 2; }));
+    EXPECT_EQ(recent_accept_failure(o.name), "");
     RawSocket c(s.port());
     EXPECT_TRUE(c.closed_within(2000));
+    EXPECT_EQ(recent_accept_failure(o.name), "the connection limit is reached");
 }
 
 // ---- slow readers, clients that go
