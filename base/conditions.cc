@@ -56,13 +56,13 @@ constexpr ConditionRule kConditionRules[] = {
     {ConditionType::kConversionWebhook, "conversion-webhook",
      "cannot call the conversion webhook of a CRD", kWebhookCure, seconds(0), minutes(2)},
     {ConditionType::kDataDirectory, "data-directory", "cannot write to its data directory",
-     "Free some space there, and look for disk errors with dmesg.", seconds(0), kUntilSuccess},
+     "Free some space there if the disk is full. Otherwise, dmesg shows the errors of the disk.",
+     seconds(0), kUntilSuccess},
     {ConditionType::kDerivedObjects, "derived-objects",
      "cannot update the objects that derive from the specification",
-     "Check that no admission webhook or policy rejects them.", minutes(1), minutes(2)},
+     "Correct that error. The node keeps trying.", minutes(1), minutes(2)},
     {ConditionType::kHostFiles, "host-files", "cannot renew its certificates and keys",
-     "Make its host directory writable, and check that it has the cluster's cluster.key.",
-     seconds(1), minutes(2)},
+     "Correct that error in its host directory. The node keeps trying.", seconds(1), minutes(2)},
     {ConditionType::kInformer, "informer", "cannot list a resource for a controller",
      "List that resource with kubectl get -A, which prints the cause.", seconds(30), seconds(30)},
     {ConditionType::kKmsPlugin, "kms-plugin", "cannot use a KMS plugin",
@@ -107,8 +107,7 @@ constexpr ConditionRule kConditionRules[] = {
      "s3://BUCKET/PREFIX.",
      seconds(0), kUntilSuccess, true},
     {ConditionType::kWatchCache, "watch-cache", "cannot load the API server's watch cache",
-     "Cure the datastore's faults, and check that the node has all encryption keys.", seconds(10),
-     minutes(1)},
+     "Correct that error. The node keeps trying.", seconds(10), minutes(1)},
 };
 
 constexpr std::size_t kConditionTypes = std::size_t(ConditionType::kWatchCache) + 1;

@@ -18,16 +18,21 @@
 #include "base/metrics.h"
 #include "base/sha256.h"
 #include "hosts/agent/operations.h"
+#include "hosts/agent/process_report.h"
 #include "hosts/agent/server_probe.h"
 #include "hosts/agent/staged_restore.h"
 #include "hosts/backup/snapshot_contents.h"
 #include "hosts/backup/snapshot_objects.h"
 #include "hosts/balancer/vip.h"
 #include "hosts/keys/api_names.h"
+#include "hosts/node/host_api.h"
 #include "hosts/settings/trial.h"
+#include "hosts/system/log_evidence.h"
 #include "hosts/system/network_probes.h"
 #include "hosts/system/own_address.h"
+#include "hosts/system/process_probes.h"
 #include "hosts/system/systemd_notify.h"
+#include "hosts/worker/host_network.h"
 #include "kvstore/backup/snapshot_file.h"
 #include "kvstore/backup/snapshot_series.h"
 
@@ -144,18 +149,13 @@ std::string full_audit_disk(const Config& config) {
     return is_full ? directory : "";
 }
 
-DiskReport disk_report(const std::string& path) {
-    constexpr unsigned kMinFreeInodes = 100;
-    const base::DiskSpace space = base::disk_space(path);
-    struct statvfs info {};
-    // Some file systems have no fixed number of inodes.
-    const bool counts_inodes = ::statvfs(path.c_str(), &info) == 0 && info.f_files > 0;
-    return {.path = path,
-            .free = double(space.free),
-            .total = double(space.total),
-            .lacks_inodes = counts_inodes && info.f_favail < kMinFreeInodes,
-            .lacks_data = lacks_file(path + "/log", ".wal") || lacks_file(path + "/db", "/CURRENT"),
-            .is_read_only = (info.f_flag & ST_RDONLY) != 0};
+// From lines such as "(coxswain) Entering MASTER STATE".
+std::string vrrp_state_in(const std::string& log) {
+    constexpr std::string_view kMark = "Entering ";
+    const std::size_t at = log.rfind(kMark);
+    std::string out;
+    if (at != log.npos) std::istringstream(log.substr(at + kMark.size())) >> out;
+    return out;
 }
 
 BackupReport backup_report(const RunningNode& node) {
@@ -190,6 +190,27 @@ BackupReport backup_report(const RunningNode& node) {
 }
 
 }  // namespace
+
+DiskReport disk_report(const std::string& path) {
+    constexpr unsigned kMinFreeInodes = 100;
+    const base::DiskSpace space = base::disk_space(path);
+    struct statvfs info {};
+    // Some file systems have no fixed number of inodes.
+    const bool counts_inodes = ::statvfs(path.c_str(), &info) == 0 && info.f_files > 0;
+    return {.path = path,
+            .free = double(space.free),
+            .total = double(space.total),
+            .lacks_inodes = counts_inodes && info.f_favail < kMinFreeInodes,
+            .lacks_data = lacks_file(path + "/log", ".wal") || lacks_file(path + "/db", "/CURRENT"),
+            .is_read_only = (info.f_flag & ST_RDONLY) != 0};
+}
+
+NodeResult report_process(const RunningNode& node, const json::value& /*request*/) {
+    return json::value_from(ProcessReport{
+        .trouble = process_trouble(::getpid()),
+        .listening = listening_ports(node.host.address()),
+        .vrrp_state = vrrp_state_in(read_tail(node.host.vip_directory() + "/keepalived/log"))});
+}
 
 NodeResult report_node(const RunningNode& node, const json::value& /*request*/) {
     const ConfigTrial trial(node.options.directory);
@@ -233,7 +254,10 @@ NodeResult probe_links(const RunningNode& /*node*/, const json::value& request) 
     const auto addresses = json::value_to<std::vector<std::string>>(request.at("addresses"));
     if (addresses.size() > kMaxProbes)
         return base::unavailable(fmt::format("there are more than {} ports", kMaxProbes));
-    return json::value_from(probe_ports(addresses, base::Millis(request.at("timeout").as_int64())));
+    const auto full_size =
+        json::value_to<std::vector<std::string>>(json::value(array_at(request, "/fullSize")));
+    return json::value_from(
+        probe_ports(addresses, base::Millis(request.at("timeout").as_int64()), full_size));
 }
 
 NodeResult probe_servers(const RunningNode& node, const json::value& request) {

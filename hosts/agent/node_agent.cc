@@ -15,10 +15,12 @@
 #include "hosts/coordination/key_changes.h"
 #include "hosts/keys/join.h"
 #include "hosts/node/cluster_lock.h"
+#include "hosts/node/member_roles.h"
 #include "hosts/node/node_call.h"
 #include "hosts/objects/derived_objects.h"
 #include "hosts/objects/spec_manifests.h"
 #include "hosts/settings/trial.h"
+#include "hosts/worker/worker_host.h"
 
 namespace tools {
 
@@ -41,6 +43,7 @@ struct Route {
 
 constexpr Route kRoutes[] = {
     {"report", report_node, Queue::kQuick},
+    {"process", report_process, Queue::kSlow},
     {"backup-status", report_backup, Queue::kSlow},
     {"backup", inspect_backup, Queue::kScan},
     {"probe", probe_servers, Queue::kSlow},
@@ -193,6 +196,13 @@ class Agent final : public NodeAgent {
         }
     }
 
+    base::Status update_derived_state() const {
+        TRY_VOID(reconcile_derived_objects(node_.host));
+        // A full datastore rejects it, which an alarm already reports.
+        (void)record_worker_role(node_.host, has_worker(node_.options.directory));
+        return {};
+    }
+
     // Reconciles the derived objects soon after each change of the keyring, and periodically.
     // Returns when to call it again.
     base::Millis reconcile(const etcdserverpb::RangeResponse& found) {
@@ -212,7 +222,7 @@ class Agent final : public NodeAgent {
         constexpr int kQuickAttempts = 20;
         if (!is_reconciling_.exchange(true))
             pool(Queue::kSlow).submit([this, now] {
-                const auto derived = reconcile_derived_objects(node_.host);
+                const auto derived = update_derived_state();
                 base::report_attempt(base::ConditionType::kDerivedObjects, "", derived);
                 const auto applied = apply_spec_manifests(node_.host);
                 base::report_attempt(base::ConditionType::kManifests, "", applied);

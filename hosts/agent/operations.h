@@ -35,10 +35,11 @@ using NodeOperation = NodeResult(const RunningNode& node, const boost::json::val
 
 // inspection.cc. The responses contain no secrets.
 NodeOperation report_node;     // -> NodeReport
+NodeOperation report_process;  // -> ProcessReport
 NodeOperation report_backup;   // -> BackupReport
 NodeOperation inspect_backup;  // -> the same, after reading the whole snapshot
 NodeOperation probe_servers;   // {webhooks: [ServerProbe], timeout} -> ProbeReport
-NodeOperation probe_links;     // {addresses, timeout} -> the result of probe_ports()
+NodeOperation probe_links;     // {addresses, timeout, fullSize} -> the result of probe_ports()
 
 // configuration.cc. `spec` is spec_lines(), whose files `config` may name.
 NodeOperation read_node_config;     // -> NodeConfig

@@ -17,6 +17,7 @@
 #include "hosts/node/config_check.h"
 #include "hosts/node/rivals.h"
 #include "hosts/system/http_call.h"
+#include "hosts/system/log_evidence.h"
 #include "hosts/system/network_probes.h"
 #include "hosts/system/own_address.h"
 #include "hosts/system/progress.h"
@@ -116,7 +117,10 @@ class BalancerDaemon : public SupervisedDaemon {
         command.insert(command.end(), {"-f", file});
         TRY_VOID(keep_running({std::move(command)}));
         if (was_running) return {};
-        return base::unavailable(name() + " is not running yet; see " + log());
+        if (!keeps_exiting())
+            return base::unavailable(name() + " is not running yet; see " + log());
+        return base::unavailable(fmt::format("{} keeps exiting, and its log ends with: {}", name(),
+                                             as_clause(log_tail())));
     }
 
   private:

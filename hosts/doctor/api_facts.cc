@@ -4,7 +4,6 @@
 
 #include <boost/json.hpp>
 
-#include "api/worker_names.h"
 #include "base/bytes.h"
 #include "base/candidate.h"
 #include "base/counted.h"
@@ -151,48 +150,6 @@ base::Result<Canary> ApiProber::scheduler_canary() const {
                       "/status/conditions/0", "kube-scheduler");
 }
 
-base::Result<Kubelets> ApiProber::kubelets() const {
-    Kubelets out;
-    for (std::string next;;) {
-        TRY(const json::value page,
-            call("GET", "/api/v1/nodes?limit=500&continue=" + net::percent_encode(next)));
-        for (const auto& node : array_at(page, "/items")) {
-            const std::string name = string_at(node, "/metadata/name");
-            out.by_version[string_at(node, "/status/nodeInfo/kubeletVersion")].push_back(name);
-            for (const auto& condition : array_at(node, "/status/conditions"))
-                if (string_at(condition, "/type") == "Ready")
-                    (string_at(condition, "/status") == "True" ? out.ready : out.not_ready)
-                        .push_back(name);
-            if (out.ready.empty() || out.ready.back() != name) continue;
-            out.cordoned += int(value_at(node, "/spec/unschedulable") == true);
-            out.own += object_at(node, "/metadata/labels").count(api::kWorkerLabel);
-            const auto problems = std::string("/metadata/annotations/") + api::kWorkerProblems;
-            for (std::string& line : lines_of(string_at(node, problems))) {
-                std::erase_if(line, [](unsigned char c) { return c < ' '; });
-                out.problems[line].push_back(name);
-            }
-        }
-        next = string_at(page, "/metadata/continue");
-        if (next.empty()) return out;
-    }
-}
-
-TextByName ApiProber::kubelet_errors(std::vector<std::string> nodes) const {
-    constexpr std::size_t kSample = 3;
-    nodes.resize(std::min(nodes.size(), kSample));
-    TextByName out;
-    for (auto unchecked = std::ssize(nodes); const std::string& node : nodes) {
-        const auto response =
-            http_call(server.url + "/api/v1/nodes/" + net::percent_encode(node) + "/proxy/healthz",
-                      server.tls, time_left() / unchecked--);
-        if (!response)
-            out[node] = response.error().message;
-        else if (response->status != 200)
-            out[node] = fmt::format("HTTP status {}, {:.300}", response->status, response->text());
-    }
-    return out;
-}
-
 base::Result<TextByName> ApiProber::addon_faults(const Kubelets& kubelets) const {
     TextByName out;
     for (const std::string name : {"daemonsets/kube-proxy", "deployments/coredns"}) {
@@ -247,7 +204,9 @@ base::Result<Webhooks> ApiProber::webhooks() const {
 
 base::Result<EndpointUse> ApiProber::endpoint(const std::string& kubeconfig,
                                               std::vector<ClusterNode> nodes) const {
-    TRY(const api::Kubeconfig admin, api::read_kubeconfig(kubeconfig));
+    const auto file = api::read_kubeconfig(kubeconfig);
+    if (!file) return base::Error(base::Code::kUnauthenticated, file.error().message);
+    const api::Kubeconfig& admin = *file;
     const ApiProber outside{{"https://" + admin.client.endpoint.to_string(),
                              admin.client.tls.value_or(net::ClientTls())},
                             deadline};
@@ -257,7 +216,8 @@ base::Result<EndpointUse> ApiProber::endpoint(const std::string& kubeconfig,
     if (!read) return read.error().with_context(url);
     EndpointUse out{url, read->status == 403};
     if (read->status != 200 && !out.is_forbidden)
-        return base::unavailable(
+        return base::Error(
+            read->status == 401 ? base::Code::kUnauthenticated : base::Code::kUnavailable,
             fmt::format("{}: HTTP status {}, {:.300}", url, read->status, read->text()));
     // Even a random choice misses a backend in fewer than one of a million runs.
     for (std::size_t tries = 15 * nodes.size(); tries > 0 && !nodes.empty(); --tries) {

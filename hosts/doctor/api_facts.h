@@ -18,13 +18,17 @@ struct ApiProber {
     // Whether the scheduler reports on a new pod that fits no node.
     base::Result<Canary> scheduler_canary() const;
     base::Result<Kubelets> kubelets() const;
-    // For the first few of `nodes`, why the API server cannot reach the kubelet.
-    TextByName kubelet_errors(std::vector<std::string> nodes) const;
+    // Why the API server cannot reach each kubelet, or "". It omits those for which no time is
+    // left.
+    TextByName kubelet_errors(const std::vector<std::string>& nodes) const;
+    // Those of the last five minutes, and those of sandboxes that still fail. At most 20.
+    base::Result<std::vector<NodeEvent>> node_events(const Kubelets& kubelets) const;
     // By the name that kubectl takes, such as deployments/coredns. "" means missing.
     base::Result<TextByName> addon_faults(const Kubelets& kubelets) const;
     base::Result<TextByName> api_services() const;
     base::Result<Webhooks> webhooks() const;
-    // Uses `kubeconfig`, and finds the `nodes` that its server never reaches.
+    // Uses `kubeconfig`, and finds the `nodes` that its server never reaches. Unauthenticated if
+    // the file itself is at fault.
     base::Result<EndpointUse> endpoint(const std::string& kubeconfig,
                                        std::vector<ClusterNode> nodes) const;
 

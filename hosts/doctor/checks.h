@@ -31,11 +31,13 @@ struct Checks {
     void add_worker_problem(const std::vector<std::string>& nodes, const std::string& line) const {
         const std::size_t end = line.find(". ");
         add(kWarning, Check::kWorker, nodes.front(),
-            fmt::format("On {}{}: {}", nodes.front(),
-                        nodes.size() > 1 ? fmt::format(" and {} more", nodes.size() - 1) : "",
-                        line.substr(0, end)),
-            end == line.npos ? "Run journalctl -u coxswain-worker there." : line.substr(end + 2));
+            fmt::format("On {}: {}", some_of(nodes), line.substr(0, end)),
+            end == line.npos ? "Correct that there. The worker keeps trying."
+                             : line.substr(end + 2));
     }
+
+    // Its space, its inodes, and whether it is writable.
+    void add_disk_faults(const std::string& name, const DiskReport& disk) const;
 
     // Adds each standing condition of a node, whatever its type.
     void add_conditions(const std::string& name, const base::ProcessStatus& process) const;
@@ -59,6 +61,11 @@ struct Checks {
         return false;
     }
 
+    static std::string some_of(const std::vector<std::string>& names) {
+        return names.front() +
+               (names.size() > 1 ? fmt::format(" and {} more", names.size() - 1) : "");
+    }
+
     static std::string groups_text(const Groups& groups) {
         std::vector<std::string> parts;
         for (const auto& [value, names] : groups)
@@ -71,6 +78,18 @@ struct Checks {
     }
 };
 
+// Lost packets, and addresses that several hosts use.
+void diagnose_paths(const Checks& checks);
+// The cure for the packets that it finds lost, or "".
+std::string cure_for_paths(const Facts& facts);
+// The other members' connections to one that responds.
+void diagnose_links_to(const Checks& checks, const MemberFacts& to);
+// A member that does not respond.
+void diagnose_silent(const Checks& checks, const MemberFacts& m);
+// Returns whether this host shows why its server does not respond.
+bool diagnose_own_server(const Checks& checks);
+// The Nodes and their events.
+void diagnose_nodes(const Checks& checks);
 // Disks, clocks, certificates, settings, backups and the VIP's service.
 void diagnose_hosts(const Checks& checks);
 // What clients see. It takes the earlier findings into account.

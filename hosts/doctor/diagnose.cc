@@ -1,41 +1,22 @@
-// diagnose(), and its checks of the members, the network between them, and the datastore.
+// diagnose(), and its checks of the members and the datastore.
 
 #include <algorithm>
 #include <set>
 
 #include "hosts/doctor/checks.h"
+#include "hosts/doctor/reachability.h"
+#include "hosts/node/last_exit.h"
 #include "hosts/node/member_warning.h"
-#include "hosts/system/network_probes.h"
 
 namespace tools {
 
 namespace {
 
 constexpr double kMaxLagEntries = 10'000;
-constexpr const char* kLossCure =
-    "Repair the network; ping and ip -s link show where it loses packets.";
-constexpr const char* kRouteCure =
-    "Check the routes in both directions with ip route get, and the firewalls.";
 
-// Empty if that address was not probed.
-std::string port_state(const Fact<TextByName>& probes, const std::string& address) {
-    return probes && probes->contains(address) ? probes->at(address) : "";
-}
-
-bool is_blocked(const MemberFacts& from, const std::string& address) {
-    const std::string state = port_state(from.links, address);
-    return !state.empty() && !is_reachable(state);
-}
-
-bool is_cut_off(const MemberFacts& from, const MemberFacts& to) {
-    return is_blocked(from, to.peer) && is_blocked(from, to.client) &&
-           !is_reachable(port_state(from.links, to.api));
-}
-
-bool is_running(const MemberFacts& m) {
-    return m.process || (m.ports && std::ranges::any_of(*m.ports, [](auto& port) {
-                             return is_reachable(port.second);
-                         }));
+void add_removal(const Checks& checks) {
+    checks.add(Checks::kError, Check::kRemoved, "", "This node was removed from the cluster",
+               "Run coxctl leave --force here. It can then join again.");
 }
 
 bool runs_with_data(const MemberFacts& m) {
@@ -47,24 +28,17 @@ bool awaits_restore_of(const MemberFacts& m, const MemberFacts& other) {
            m.report->restore.staged == other.report->restore.committed;
 }
 
-// Its host is up.
-bool is_stopped(const MemberFacts& m) {
-    return !is_running(m) && port_state(m.ports, m.client) == kPortClosed;
-}
-
 struct MemberChecks : Checks {
     const bool has_quorum =
         std::ranges::any_of(facts.members, [](auto& m) { return bool(m.quorum); });
     std::set<std::string> alarms;
-    std::set<std::string> lossy;  // such as "from a to b"
 
     void run() {
-        if (facts.is_removed)
-            add(kError, Check::kRemoved, "", "This node was removed from the cluster",
-                "Run coxctl leave --force here. It can then join again.");
-        check_loss();
+        if (facts.is_removed) add_removal(*this);
+        if (facts.members.empty()) diagnose_own_server(*this);
+        diagnose_paths(*this);
         for (const MemberFacts& m : facts.members)
-            if (!is_stopped(m)) m.process ? check_links_to(m) : check_silent(m);
+            if (!is_stopped(m)) m.process ? diagnose_links_to(*this, m) : diagnose_silent(*this, m);
         for (const MemberFacts& m : facts.members) {
             if (!m.process) continue;
             check_serves(m);
@@ -75,89 +49,25 @@ struct MemberChecks : Checks {
         // Last, because coxctl start waits for a quorum, which the other faults may prevent.
         check_quorum();
         for (const MemberFacts& m : facts.members)
-            if (is_stopped(m)) check_silent(m);
+            if (is_stopped(m)) diagnose_silent(*this, m);
     }
 
-    void check_loss() {
-        const auto look = [&](const std::string& from, const Fact<TextByName>& probes) {
-            for (const MemberFacts& to : facts.members)
-                // Not HAProxy's peer port, whose short accept queue drops connections.
-                for (const auto& address : {to.peer, to.client, to.api, to.proxy})
-                    if (port_state(probes, address) == kPortLossy)
-                        lossy.insert(fmt::format("from {} to {}", from, to.name));
-        };
-        for (const MemberFacts& m : facts.members) {
-            look(m.name, m.links);
-            look("this host", m.ports);
-        }
-        if (!lossy.empty())
-            add(kWarning, Check::kLoss, "",
-                fmt::format("The network loses packets {}", fmt::join(lossy, ", ")), kLossCure);
-    }
-
-    void check_silent(const MemberFacts& m) const {
-        if (m.node.client_url.empty())
-            return add(
-                kError, Check::kMember, m.name,
-                fmt::format("The member at {} was added, but has never started", m.node.peer_url),
-                fmt::format("Run coxctl start there, or coxctl member remove {} here. Ignore this "
-                            "while that host is joining.",
-                            m.name));
-        std::string cure = fmt::format(
-            "Start the host {0}, or repair the network to it. If its address has changed, run "
-            "coxctl start --address NEW there. If it is lost, run coxctl token create {1}--replace "
-            "{0}.",
-            m.name, m.node.is_arbiter ? "--arbiter " : "");
-        if (is_stopped(m))
-            cure = "Run coxctl start on " + m.name +
-                   ". If it already runs, another host has taken its address, or a firewall "
-                   "rejects the connections.";
-        else if (port_state(m.ports, m.client) == kPortClosed &&
-                 port_state(m.ports, m.peer) == kPortClosed)
+    void add_no_member() const {
+        std::string problem = "No member responds: " + facts.members_error;
+        std::string cure = "Run coxctl start on each node, all at once.";
+        if (facts.known_ports)
+            for (const auto& [address, state] : *facts.known_ports)
+                problem += fmt::format("; {}: {}", address, state);
+        if (!state_like(facts.known_ports, kPortUnresolved).empty())
+            cure = name_cure("this host");
+        else if (!state_like(facts.known_ports, kPortSmallOnly).empty())
+            cure = kMtuCure;
+        else if (facts.has_rejected_certificate)
             cure = fmt::format(
-                "Run coxctl start on {}. First stop any other program that listens on {}, and "
-                "check that no firewall rejects {}.",
-                m.name, m.api, m.client);
-        else if (is_running(m) && !is_reachable(port_state(m.ports, m.client)))
-            cure = fmt::format("It is running. Allow TCP to {} from this host.", m.client);
-        else if (is_running(m) && m.process.cause().rejected_certificate)
-            cure = fmt::format(
-                "It is running, with other CAs or a wrong clock. Run coxctl doctor on {}.", m.name);
-        else if (is_running(m) && !lossy.empty())
-            cure = kLossCure;
-        else if (is_running(m))
-            cure = fmt::format(
-                "It accepts connections, so it hangs, has no free file descriptors, or the network "
-                "is slow (try --timeout 60s) or drops large packets (MTU). If it does not respond "
-                "to its own coxctl status, run coxctl restart on {}.",
-                m.name);
-        add(!m.node.is_learner, Check::kMember, m.name,
-            m.name + " does not respond: " + m.process.error(), cure);
-    }
-
-    void check_links_to(const MemberFacts& to) const {
-        has(to.links, "the connections from " + to.name);
-        for (const MemberFacts& from : facts.members)
-            if (is_cut_off(from, to))
-                add(!to.node.is_learner, Check::kLink, to.peer,
-                    fmt::format("{} reaches none of {}'s ports, such as {}: {}", from.name, to.name,
-                                to.peer, from.links->at(to.peer)),
-                    kRouteCure);
-        for (const std::string& address : {to.peer, to.client, to.api, to.proxy, to.balancer}) {
-            // An API server that waits for a quorum does not listen yet. HAProxy has its own check.
-            const bool may_be_closed =
-                address == to.balancer || (!to.ready && (address == to.api || address == to.proxy));
-            Groups errors;
-            for (const MemberFacts& from : facts.members)
-                if (is_blocked(from, address) && !is_cut_off(from, to) &&
-                    !(may_be_closed && from.links->at(address) == kPortClosed))
-                    errors[from.links->at(address)].push_back(from.name);
-            if (!errors.empty())
-                add(address == to.peer && !to.node.is_learner, Check::kLink, address,
-                    fmt::format("{} is unreachable at {}: {}", to.name, address,
-                                groups_text(errors)),
-                    fmt::format("Allow TCP to {} from all control-plane nodes.", address));
-        }
+                "This host's clock reads {}. If that is wrong, run timedatectl set-ntp true on "
+                "each node. Then run coxctl start on each, all at once.",
+                facts.clock);
+        add(kError, Check::kQuorum, "", problem, cure);
     }
 
     void check_quorum() const {
@@ -180,12 +90,7 @@ struct MemberChecks : Checks {
                 "The API is not highly available: all voting members but one are arbiters",
                 "Add a control-plane node with coxctl token create.");
         if (has_quorum) return;
-        if (facts.members.empty())
-            return add(kError, Check::kQuorum, "", "No member responds: " + facts.members_error,
-                       facts.has_rejected_certificate
-                           ? "A certificate is rejected, so first run timedatectl set-ntp true on "
-                             "each node. Then run coxctl start on each, all at once."
-                           : "Run coxctl start on each node, all at once.");
+        if (facts.members.empty()) return add_no_member();
         // A recovery can lose writes, so it is no cure while enough hosts exist.
         const char* cure =
             "Start the other hosts, or repair the network to them. Only if they are permanently "
@@ -195,8 +100,13 @@ struct MemberChecks : Checks {
             cure = "Run coxctl start on the stopped nodes, all at once.";
         if (2 * running > voters)
             cure =
-                "Enough members are running. Cure the other findings; if there are none, check "
-                "that the network passes large packets (MTU).";
+                "Enough members are running. Cure the other findings, or else run journalctl -u "
+                "coxswain on each.";
+        // Those hosts were not even probed.
+        else if (std::ranges::any_of(facts.members, [](const MemberFacts& m) {
+                     return !state_like(m.ports, kPortUnresolved).empty();
+                 }))
+            cure = "First make the names of the members resolve on this host.";
         add(kError, Check::kQuorum, "", "The datastore has no quorum", cure);
     }
 
@@ -222,7 +132,16 @@ struct MemberChecks : Checks {
         else if (has_quorum && m.ready.failed())
             add(kError, Check::kApiServer, name,
                 fmt::format("The API server of {} is not ready: {}", name, m.ready.error()),
-                read_log(name, "apiserver"));
+                cure_for_unready(m));
+        if (m.health && !m.health->trouble.empty())
+            add(kError, Check::kProcess, name, "The server of " + name + " " + m.health->trouble,
+                "Run coxctl restart on " + name + ".");
+    }
+
+    std::string cure_for_unready(const MemberFacts& m) const {
+        for (const Finding& f : out.findings)
+            if (f.check == Check::kLink && f.subject == m.api) return f.cure;
+        return read_log(m.name, "api");
     }
 
     std::string cure_for_isolated(const MemberFacts& m) const {
@@ -230,6 +149,8 @@ struct MemberChecks : Checks {
             if (condition.is(base::ConditionType::kSlowDisk)) return condition.cure;
         for (const MemberFacts& other : facts.members) {
             if (!other.quorum) continue;
+            for (const MemberFacts* from : {&m, &other})
+                if (!state_like(from->links, kPortUnresolved).empty()) return name_cure(from->name);
             if (is_cut_off(m, other) || is_cut_off(other, m)) return kRouteCure;
             if (is_blocked(other, m.peer) || is_blocked(m, other.peer))
                 return fmt::format("Allow TCP to {} from all control-plane nodes.",
@@ -245,9 +166,8 @@ struct MemberChecks : Checks {
                     "it with coxctl token create --replace {0}.",
                     m.name);
         }
-        if (!lossy.empty()) return kLossCure;
-        return "Check that the network passes large packets (MTU) to " + m.peer + ". " +
-               read_log(m.name, "peer");
+        const std::string cure = cure_for_paths(facts);
+        return cure.empty() ? read_log(m.name, "peer") : cure;
     }
 
     void check_datastore(const std::string& name, const StoreStatus& status) {
@@ -256,7 +176,7 @@ struct MemberChecks : Checks {
             if (other.status) lag = std::max(lag, other.status->applied - status.applied);
         if (lag > kMaxLagEntries)
             add(kWarning, Check::kLag, name, fmt::format("{} is {} log entries behind", name, lag),
-                "Check its disk and CPU with coxctl top.");
+                "Run coxctl top, which shows its disk and its CPU.");
         if (status.quota > 0 && status.size > 0.8 * status.quota)
             add(kWarning, Check::kQuota, name,
                 fmt::format("The database of {} fills {:.0f}% of its quota", name,
@@ -305,6 +225,38 @@ struct MemberChecks : Checks {
                 "Finish the upgrade with coxctl upgrade.");
     }
 };
+
+// Its own cluster has no quorum, as far as this node can see.
+void check_outsider(const Checks& checks) {
+    const Facts& facts = checks.facts;
+    diagnose_paths(checks);
+    const auto& own = facts.own_server;
+    // That it is merely stopped does not explain why the others do not respond.
+    if (own && own->has_fault() && diagnose_own_server(checks)) return;
+    std::string problem =
+        "No member that responds to this node has a quorum, but a cluster serves at " +
+        facts.live_cluster;
+    if (!facts.members_error.empty()) problem += "; " + facts.members_error;
+    if (facts.known_ports)
+        for (const auto& [address, state] : *facts.known_ports)
+            problem += fmt::format("; {}: {}", address, state);
+    bool is_rejected = !state_like(facts.known_ports, kPortOpen).empty();
+    for (const MemberFacts& m : facts.members) {
+        if (!m.process.failed()) continue;
+        problem += fmt::format("; {}: {}", m.name, m.process.error());
+        is_rejected = is_rejected || (port_state(m.ports, m.client) == kPortOpen &&
+                                      !m.process.failed(base::Code::kDeadlineExceeded));
+    }
+    std::string cure = "Run coxctl doctor on another node.";
+    if (is_rejected)
+        cure +=
+            " If this node's keys were revoked, run coxctl leave --force here, and join it again.";
+    checks.add(Checks::kError, Check::kCutOff, "", problem, cure);
+    for (const MemberFacts& m : facts.members)
+        if (m.process.failed() && !is_reachable(port_state(m.ports, m.client)) &&
+            !(own && own->name == m.name))
+            diagnose_silent(checks, m);
+}
 
 }  // namespace
 
@@ -379,6 +331,8 @@ Diagnosis diagnose(const Facts& facts) {
         checks.add(Checks::kError, Check::kReplaced, "",
                    "This node has stopped serving: " + facts.successor->text(),
                    facts.successor->cure());
+    } else if (facts.own_server && facts.own_server->fatal_error == kNodeWasRemoved) {
+        add_removal(checks);
     } else if (!facts.clock_error.empty()) {
         checks.add(Checks::kError, Check::kWrongClock, "",
                    "Members' certificates are invalid here, because " + facts.clock_error,
@@ -388,11 +342,7 @@ Diagnosis diagnose(const Facts& facts) {
                    "This host no longer has its address " + facts.lost_address,
                    "Restore that address, or run coxctl start --address NEW here.");
     } else if (!facts.live_cluster.empty()) {
-        checks.add(Checks::kError, Check::kCutOff, "",
-                   "This node is cut off from a cluster that has a quorum, and serves at " +
-                       facts.live_cluster,
-                   "Run coxctl doctor on another node, and check the network to it. If this node's "
-                   "keys were revoked, run coxctl leave --force here, and join it again.");
+        check_outsider(checks);
     } else {
         MemberChecks{checks}.run();
         diagnose_api(checks);

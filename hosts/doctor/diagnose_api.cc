@@ -1,10 +1,9 @@
 #include <algorithm>
 
-#include "base/counted.h"
 #include "hosts/doctor/checks.h"
+#include "hosts/doctor/reachability.h"
 #include "hosts/supervisor/quarantine.h"
 #include "hosts/supervisor/role_channel.h"
-#include "hosts/system/network_probes.h"
 #include "hosts/system/shell.h"
 
 namespace tools {
@@ -21,7 +20,7 @@ struct ApiChecks : Checks {
         check_canary(Check::kControllers, kControllersRole.name, facts.controllers);
         check_canary(Check::kScheduler, kSchedulerRole.name, facts.scheduler);
         check_quarantine();
-        if (has(facts.kubelets, "the kubelets")) check_kubelets(*facts.kubelets);
+        diagnose_nodes(*this);
         if (has(facts.addons, "the add-ons")) check_addons();
         check_issuers();
         if (has(facts.webhooks, "the webhooks"))
@@ -39,36 +38,46 @@ struct ApiChecks : Checks {
         // The API servers themselves reject requests then.
         for (const Finding& f : out.findings)
             if (f.check == Check::kCondition && f.is_error) return f.cure;
-        if (facts.vip.empty())
-            return "Check the load balancer, and update it with coxctl haproxy-config --from "
-                   "haproxy.cfg.";
         for (const Finding& f : out.findings)
             if (f.check == Check::kMember || f.check == Check::kLoss || f.check == Check::kLink ||
-                f.check == Check::kVip || f.check == Check::kVrrp)
+                f.check == Check::kVip || f.check == Check::kVrrp || f.check == Check::kApiServer)
                 return f.cure;
+        if (!facts.vip.empty()) return cure_for_vip();
+        return "An API server is ready at its own address. If that endpoint is a load balancer, "
+               "update it with coxctl haproxy-config --from haproxy.cfg.";
+    }
+
+    std::string cure_for_vip() const {
+        constexpr const char* kReadLogs = "Read the logs in /var/lib/coxswain/vip.";
+        const std::string ip = facts.vip.substr(0, facts.vip.rfind(':'));
         if (std::ranges::all_of(facts.members,
-                                [](auto& m) { return m.report && !m.report->holds_vip; }))
-            return "No node holds the VIP. Stop keepalived on any other host that announces it, "
-                   "and read the logs in /var/lib/coxswain/vip.";
-        const auto sees_vip = [&](bool holds, std::string_view state) {
-            return std::ranges::any_of(facts.members, [&](const MemberFacts& m) {
-                return m.report && m.report->holds_vip == holds && m.links &&
-                       m.links->contains(facts.vip) && m.links->at(facts.vip) == state;
-            });
-        };
-        if (sees_vip(true, kPortOpen) && sees_vip(false, kPortClosed))
-            return "The VIP's holder listens, so another host uses that address, or a firewall "
-                   "rejects the connections. Compare the MAC addresses with ip neighbor.";
-        return fmt::format(
-            "Allow TCP to {} on all nodes, and read the logs in /var/lib/coxswain/vip.", facts.vip);
+                                [](auto& m) { return m.report && !m.report->holds_vip; })) {
+            if (!facts.claims.contains(ip) || facts.claims.at(ip).empty())
+                return std::string("No node holds the VIP. ") + kReadLogs;
+            return fmt::format(
+                "No node holds the VIP, but the host with the MAC address {} does. Stop keepalived "
+                "there, or give it another address.",
+                facts.claims.at(ip).front());
+        }
+        for (const MemberFacts& holder : facts.members)
+            for (const MemberFacts& from : facts.members)
+                if (holder.report && holder.report->holds_vip &&
+                    port_state(holder.links, facts.vip) == kPortOpen &&
+                    is_reachable(port_state(from.links, holder.client)) &&
+                    is_blocked(from, facts.vip))
+                    return fmt::format(
+                        "{0} serves the VIP, and {1} reaches {0} at its own address. Allow TCP to "
+                        "{2} on all nodes.",
+                        holder.name, from.name, facts.vip);
+        return kReadLogs;
     }
 
     void check_endpoint() {
         if (facts.endpoint.failed())
             add(kError, Check::kEndpoint, "",
                 "admin.kubeconfig does not work: " + facts.endpoint.error(),
-                facts.endpoint.failed(base::Code::kNotFound) ? "Run coxctl certs renew."
-                                                             : cure_for_endpoint());
+                facts.endpoint.failed(base::Code::kUnauthenticated) ? "Run coxctl certs renew."
+                                                                    : cure_for_endpoint());
         if (!facts.endpoint) return;
         if (facts.endpoint->is_forbidden)
             add(kError, Check::kAdministrators, "", "admin.kubeconfig has no permissions",
@@ -141,39 +150,6 @@ struct ApiChecks : Checks {
                         ". If there are none, run kubectl -n kube-system events --types Warning.");
     }
 
-    void check_kubelets(const Kubelets& kubelets) {
-        for (const auto& [line, nodes] : kubelets.problems)
-            add_worker_problem(nodes, line);
-        if (const auto& down = kubelets.not_ready; !down.empty())
-            add(kWarning, Check::kNodes, "",
-                fmt::format("{} of {} {} not ready, such as {}", down.size(),
-                            base::counted(down.size() + kubelets.ready.size(), "Node"),
-                            down.size() == 1 ? "is" : "are", down.front()),
-                "Run " + kubectl + " describe node " + shell_word(down.front()) + ".");
-        if (kubelets.cordoned > 0 && kubelets.cordoned == kubelets.ready.size())
-            add(kWarning, Check::kNodes, "cordoned",
-                "All ready Nodes are cordoned, so new pods stay Pending",
-                "Run " + kubectl + " uncordon " + shell_word(kubelets.ready.front()) + ".");
-        if (has(facts.kubelet_errors, "the connections to the kubelets"))
-            for (const auto& [node, error] : *facts.kubelet_errors)
-                add(kWarning, Check::kNodes, node,
-                    fmt::format("kubectl logs and exec fail on {}: {}", node, error),
-                    "Check the route from the control plane to its kubelet, and look for its "
-                    "serving certificate in kubectl get csr.");
-        const auto release = api::parse_release(facts.kubernetes);
-        if (!release) return;  // the check of config.yaml reports it
-        const int ours = release->minor;
-        for (const auto& [version, nodes] : kubelets.by_version)
-            if (const int minor = api::release_of_version(version).value_or(api::Release()).minor;
-                minor > 0 && (minor > ours || minor < ours - api::kMaxKubeletSkew))
-                add(kWarning, Check::kKubelet, version,
-                    fmt::format("The unsupported kubelet {:?} runs on {} of the Nodes, such as {}",
-                                version, nodes.size(), nodes.front()),
-                    fmt::format("Install a kubelet from 1.{} to 1.{}; {} get nodes shows the "
-                                "versions.",
-                                ours - api::kMaxKubeletSkew, ours, kubectl));
-    }
-
     void check_issuers() {
         for (const MemberFacts& m : facts.members) {
             if (!has(m.probe, "the webhooks and issuers from " + m.name)) continue;
@@ -183,8 +159,7 @@ struct ApiChecks : Checks {
                 if (!error.empty())
                     add(kError, Check::kIssuer, m.name + " " + issuer,
                         fmt::format("{} cannot use the OIDC issuer {}: {}", m.name, issuer, error),
-                        "Check the issuer and the route to it, or correct its URL or CA with "
-                        "coxctl config apply.");
+                        "Correct that error. coxctl config apply changes the issuer's URL and CA.");
         }
     }
 
@@ -200,7 +175,7 @@ struct ApiChecks : Checks {
                                       : groups_text(errors);
         add(hook.required, Check::kWebhook, hook.name,
             fmt::format("The webhook {} is unreachable: {}", hook.name, cause),
-            "Repair its server or the route to it. If it is obsolete, run " + kubectl + " delete " +
+            "Correct that error. If the webhook is obsolete, run " + kubectl + " delete " +
                 shell_word(hook.object) + ".");
     }
 };

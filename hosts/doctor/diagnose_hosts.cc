@@ -54,9 +54,9 @@ struct HostChecks : Checks {
                 "That takes a few seconds. If it lasts, run journalctl -u coxswain -g keys there.");
         if (m.report.failed(base::Code::kPermissionDenied))
             add(kError, Check::kKeys, name, name + " has another cluster.key than this node",
-                m.is_up()
-                    ? "Copy cluster.key from a healthy node, and run coxctl restart."
-                    : "Cure the other findings first. It may only have missed coxctl revoke keys.");
+                m.is_up() ? "Copy cluster.key from a healthy node, and run coxctl restart."
+                          : "Cure the other findings first. It follows coxctl revoke keys once it "
+                            "reaches the leader.");
         else if (m.report.failed(base::Code::kUnimplemented))
             add(kWarning, Check::kUnchecked, name,
                 name + " runs a release that cannot report on its host",
@@ -84,10 +84,25 @@ struct HostChecks : Checks {
             if (holders.size() > 1)
                 add(kError, Check::kVrrp, "",
                     fmt::format("{} hold the VIP at the same time", fmt::join(holders, ", ")),
-                    "Allow VRRP (IP protocol 112) between the control-plane nodes. A network "
-                    "without multicast needs a separate load balancer. If VRRP works, something "
-                    "other than keepalived has added the address; remove it there with ip address "
-                    "del.");
+                    cure_for_holders());
+    }
+
+    std::string cure_for_holders() const {
+        int masters = 0;
+        for (const MemberFacts& m : facts.members) {
+            if (!m.report || !m.report->holds_vip || !m.health) continue;
+            const std::string& state = m.health->vrrp_state;
+            if (!state.empty() && state != "MASTER")
+                return fmt::format(
+                    "keepalived on {} is in the state {}, so it has not added the address; remove "
+                    "it there with ip address del.",
+                    m.name, state);
+            masters += int(state == "MASTER");
+        }
+        if (masters < 2) return "Read /var/lib/coxswain/vip/keepalived/log on each.";
+        return "keepalived is MASTER on each, so they miss each other's advertisements. Allow VRRP "
+               "(IP protocol 112) between the control-plane nodes. A network without multicast "
+               "needs a separate load balancer.";
     }
 
     void check_report(const std::string& name, const NodeReport& report) {
@@ -96,20 +111,7 @@ struct HostChecks : Checks {
                 fmt::format("The clock of {} is {:.0f} s {} this host's", name, std::abs(offset),
                             offset > 0 ? "ahead of" : "behind"),
                 "Run timedatectl set-ntp true on both.");
-        const double free = report.disk.free;
-        if (free < std::clamp(report.disk.total / 10, 256 * kMiB, 2048 * kMiB))
-            add(free < 128 * kMiB, Check::kDisk, name,
-                fmt::format("{} has only {:.0f} MiB free in {}", name, free / kMiB,
-                            report.disk.path),
-                "Free some space, or follow coxctl runbook full-disk.");
-        if (report.disk.is_read_only)
-            add(kError, Check::kDisk, name,
-                name + " has a read-only file system at " + report.disk.path,
-                "Look for disk errors with dmesg. Then repair the file system, and remount it.");
-        if (report.disk.lacks_inodes)
-            add(kError, Check::kDisk, name,
-                name + " has almost no free inodes in " + report.disk.path,
-                "Delete other files on that file system; du --inodes finds them.");
+        add_disk_faults(name, report.disk);
         if (report.disk.lacks_data)
             add(kError, Check::kData, name,
                 fmt::format("The data in {} was deleted while {} runs", report.disk.path, name),
@@ -245,6 +247,20 @@ struct HostChecks : Checks {
 };
 
 }  // namespace
+
+void Checks::add_disk_faults(const std::string& name, const DiskReport& disk) const {
+    const double free = disk.free;
+    if (free < std::clamp(disk.total / 10, 256 * kMiB, 2048 * kMiB))
+        add(free < 128 * kMiB, Check::kDisk, name,
+            fmt::format("{} has only {:.0f} MiB free in {}", name, free / kMiB, disk.path),
+            "Free some space, or follow coxctl runbook full-disk.");
+    if (disk.is_read_only)
+        add(kError, Check::kDisk, name, name + " has a read-only file system at " + disk.path,
+            "Look for disk errors with dmesg. Then repair the file system, and remount it.");
+    if (disk.lacks_inodes)
+        add(kError, Check::kDisk, name, name + " has almost no free inodes in " + disk.path,
+            "Delete other files on that file system; du --inodes finds them.");
+}
 
 void Checks::add_conditions(const std::string& name, const base::ProcessStatus& process) const {
     // These have checks of their own in `-o json`.

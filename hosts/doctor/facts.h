@@ -5,6 +5,7 @@
 #include <optional>
 
 #include "client/diagnostics/status_json.h"
+#include "hosts/agent/process_report.h"
 #include "hosts/agent/server_probe.h"
 #include "hosts/node/host_record.h"
 #include "hosts/node/lineage.h"
@@ -82,11 +83,13 @@ struct MemberFacts {
     std::string peer, client, api, proxy, balancer;
     Fact<TextByName> ports;  // probe_ports() of those from this host, if it does not respond
     Fact<TextByName> links;  // the same from that member, for the others' ports and the VIP
+    Fact<TextByName> kubelet_links;     // and for the WorkerPorts of some Nodes
     Fact<base::ProcessStatus> process;  // known if the member responds
     Fact<std::string> metrics;          // only in a support bundle
     Fact<std::string> quorum;           // a linearizable read
     Fact<std::string> ready;            // /readyz
     Fact<NodeReport> report;
+    Fact<ProcessReport> health;
     Fact<StoreStatus> status;
     Fact<ProbeReport> probe;
     Fact<BackupReport> backup;
@@ -99,8 +102,8 @@ struct MemberFacts {
     bool is_up() const;
 };
 BOOST_DESCRIBE_STRUCT(MemberFacts, (),
-                      (name, node, ports, links, process, metrics, quorum, ready, report, status,
-                       probe, backup, snapshot, hash, config_check))
+                      (name, node, ports, links, kubelet_links, process, metrics, quorum, ready,
+                       report, health, status, probe, backup, snapshot, hash, config_check))
 
 struct Canary {
     bool acted = false;
@@ -108,15 +111,51 @@ struct Canary {
 };
 BOOST_DESCRIBE_STRUCT(Canary, (), (acted, lease_holder))
 
+// Each as HOST:PORT.
+struct WorkerPorts {
+    std::string kubelet;
+    std::string control;  // another port, which shows whether the host responds at all
+};
+
 struct Kubelets {
     Groups by_version;
     std::vector<std::string> ready;
     std::vector<std::string> not_ready;
+    TextByName reasons;        // of those that are not ready, unless the kubelet is silent
+    Groups conditions;         // the others that are faults, each with its message
     std::size_t cordoned = 0;  // of the ready ones
     std::size_t own = 0;       // the ready ones that coxctl has set up
-    Groups problems;           // that those report
+    std::map<std::string, WorkerPorts> ports;  // of all that coxctl has set up
+    Groups problems;                           // that those have last reported
 };
-BOOST_DESCRIBE_STRUCT(Kubelets, (), (by_version, not_ready, problems))
+BOOST_DESCRIBE_STRUCT(Kubelets, (), (by_version, not_ready, reasons, conditions, problems))
+
+// A Warning event of a Node, or of the sandbox of one of its pods.
+struct NodeEvent {
+    std::string node;
+    std::string pod;  // NAMESPACE/NAME, or ""
+    std::string reason;
+    std::string time;
+    std::string message;
+};
+BOOST_DESCRIBE_STRUCT(NodeEvent, (), (node, pod, reason, time, message))
+
+// This host's server, seen from outside. Each text is empty unless it has been found.
+struct OwnServer {
+    std::string name;
+    bool runs = false;
+    DiskReport disk;
+    std::string fatal_error;    // of its last run
+    std::string config_error;   // with which a start would fail
+    std::string port_conflict;  // a clause
+    std::string trouble;        // as process_trouble() returns it
+
+    bool has_fault() const {
+        return !(fatal_error + config_error + port_conflict + trouble).empty();
+    }
+};
+BOOST_DESCRIBE_STRUCT(OwnServer, (),
+                      (name, runs, disk, fatal_error, config_error, port_conflict, trouble))
 
 struct Webhook {
     std::string name;
@@ -167,6 +206,13 @@ struct Facts {
     bool is_removed = false;  // a quorum says that this node is not a member
     std::string cluster;      // the ID of this host's cluster, if its member responds
     std::string members_error;
+    Fact<TextByName>
+        known_ports;             // with that error: probe_ports() of the members that it remembers
+    Fact<OwnServer> own_server;  // if it does not respond
+    std::string clock;           // this host's time, if a certificate was rejected
+    // These two are sought only after a fault of the network.
+    Groups claims;  // who responds to ARP for the VIP and the members' addresses
+    std::vector<std::string> firewall;      // dropping_rules() of this host
     bool has_rejected_certificate = false;  // in a call to a member, by either side
     std::vector<MemberFacts> members;
     bool has_ready_api = false;  // so the facts that need one were sought
@@ -176,16 +222,17 @@ struct Facts {
     Fact<Canary> controllers;
     Fact<Canary> scheduler;
     Fact<Kubelets> kubelets;
-    Fact<TextByName> kubelet_errors;  // of a sample of the ready Nodes, through the API server
-    Fact<TextByName> apiservices;     // why each unavailable one is
-    Fact<TextByName> addons;          // what is wrong with each, if a Node is ready
+    Fact<TextByName> kubelet_errors;  // through the API server; "" for a Node that responds
+    Fact<std::vector<NodeEvent>> events;
+    Fact<TextByName> apiservices;  // why each unavailable one is
+    Fact<TextByName> addons;       // what is wrong with each, if a Node is ready
     Fact<Webhooks> webhooks;
     Fact<EndpointUse> endpoint;
 };
 BOOST_DESCRIBE_STRUCT(Facts, (),
                       (on_etcd, successor, clock_error, lost_address, live_cluster, kubernetes, vip,
-                       is_removed, members_error, members, records, quarantine, crashes,
-                       controllers, scheduler, kubelets, kubelet_errors, apiservices, addons,
-                       webhooks, endpoint))
+                       is_removed, members_error, known_ports, own_server, claims, members, records,
+                       quarantine, crashes, controllers, scheduler, kubelets, kubelet_errors,
+                       events, apiservices, addons, webhooks, endpoint))
 
 }  // namespace tools

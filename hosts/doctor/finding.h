@@ -22,6 +22,7 @@ enum class Check : std::uint8_t {
 
 // What a finding means for the health gate of a rollout. Each level includes the ones before it.
 enum class Gate : std::uint8_t {
+    kOpen,  // even after an error, because the control plane must be able to change meanwhile
     kClosedByError,
     kClosed,             // by a warning too
     kClosedForRollback,  // also during a rollback, which overlooks the levels before
@@ -70,7 +71,7 @@ inline constexpr CheckRule kCheckRules[] = {
     {Check::kLoss, "loss"},
     {Check::kMember, "member", Gate::kMemberDown},
     {Check::kMemory, "memory"},
-    {Check::kNodes, "nodes"},
+    {Check::kNodes, "nodes", Gate::kOpen},
     {Check::kOnEtcd, "unchecked", Gate::kForbidsRestarts},
     {Check::kPermissions, "permissions"},
     {Check::kProcess, "process"},
@@ -115,8 +116,8 @@ struct Finding {
     std::string_view name() const { return kCheckRules[std::size_t(check)].name; }
     // Whether it has at least that effect on the health gate.
     bool reaches(Gate level) const {
-        return kCheckRules[std::size_t(check)].gate >= level ||
-               (is_error && level == Gate::kClosed);
+        const Gate own = kCheckRules[std::size_t(check)].gate;
+        return own >= level || (is_error && level == Gate::kClosed && own != Gate::kOpen);
     }
 };
 

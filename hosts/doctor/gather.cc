@@ -1,6 +1,7 @@
 // gather_facts(). A first round finds out which members respond, so that a hung one does not use up
 // the time of the checks that need only one.
 
+#include <fmt/chrono.h>
 #include <fmt/format.h>
 
 #include <boost/json.hpp>
@@ -9,6 +10,9 @@
 #include "hosts/balancer/haproxy.h"
 #include "hosts/doctor/api_facts.h"
 #include "hosts/doctor/doctor.h"
+#include "hosts/doctor/link_facts.h"
+#include "hosts/doctor/local_facts.h"
+#include "hosts/doctor/round.h"
 #include "hosts/keys/quorum_time.h"
 #include "hosts/node/host_store.h"
 #include "hosts/node/lineage.h"
@@ -17,6 +21,8 @@
 #include "hosts/settings/convergence.h"
 #include "hosts/settings/hazards.h"
 #include "hosts/supervisor/quarantine.h"
+#include "hosts/system/http_call.h"
+#include "hosts/system/log_evidence.h"
 #include "hosts/system/network_probes.h"
 #include "hosts/system/own_address.h"
 #include "kvstore/admin/key_calls.h"
@@ -34,30 +40,6 @@ std::string address_of(const std::string& url, std::uint16_t port = 0) {
     return own ? net::Endpoint{own->host, port != 0 ? port : own->port}.to_string() : "";
 }
 
-// Facts that are sought concurrently. None may be read until finish() has returned.
-class Round {
-  public:
-    template <class T, class Probe>
-    void seek(Fact<T>* into, const Probe& probe) {
-        start([into, probe] { *into = probe(); });
-    }
-    void wait_until(base::SteadyTime time) const {
-        for (const auto& one : pending_)
-            one.wait_until(time);
-    }
-    void finish() {
-        for (auto& one : std::exchange(pending_, {}))
-            one.get();
-    }
-
-  private:
-    void start(std::function<void()> work) {
-        pending_.push_back(std::async(std::launch::async, std::move(work)));
-    }
-
-    std::vector<std::future<void>> pending_;
-};
-
 class Gatherer {
   public:
     Gatherer(const MasterHost& host, const DoctorOptions& options)
@@ -71,7 +53,7 @@ class Gatherer {
         if (!nodes) {
             facts_.members_error = nodes.error().message;
             if (net::call_failure(nodes.error()).rejected_certificate) look_at_clocks();
-            look_for_quorum(remembered_members(host_));
+            look_at_remembered();
             if (!may_be_own(host_.address())) facts_.lost_address = host_.address();
             return std::move(facts_);
         }
@@ -96,8 +78,12 @@ class Gatherer {
         // Behind NAT, a host responds at an address that it does not have.
         if (silent.contains(host_.client_url()) && !may_be_own(host_.address()))
             facts_.lost_address = host_.address();
+        if (silent.contains(host_.client_url()) ||
+            std::ranges::count(members_, host_.name(), &MemberFacts::name) == 0)
+            look_at_own_server();
         look_for_quorum(silent);
         facts_.is_removed = is_removed();
+        if (!options_.is_quick) inspect_own_network(&facts_);
         if (!options_.is_quick) look_deeper();
         return std::move(facts_);
     }
@@ -113,6 +99,23 @@ class Gatherer {
         // One timeout may be a pause of this host.
         if (!nodes) nodes = list_nodes(host_, host_.client_url(), prober_.time_left() / 2);
         return nodes;
+    }
+
+    void look_at_own_server() { facts_.own_server = inspect_own_server(host_, options_.is_quick); }
+
+    // Without a list of the members.
+    void look_at_remembered() {
+        const std::set<std::string> urls = remembered_members(host_);
+        std::vector<std::string> addresses;
+        addresses.reserve(urls.size());
+        for (const std::string& url : urls)
+            addresses.push_back(address_of(url));
+        Round round;
+        round.seek(&facts_.known_ports,
+                   [&] { return probe_ports(addresses, prober_.time_left() / 2, addresses); });
+        look_at_own_server();
+        look_for_quorum(urls);
+        round.finish();
     }
 
     base::Result<Target> store_of(const ClusterNode& node, base::Millis timeout) const {
@@ -144,20 +147,19 @@ class Gatherer {
                            .alarms = {s.errors().begin(), s.errors().end()}};
     }
 
-    base::Result<TextByName> links_of(const MemberFacts& from, base::Millis timeout) const {
-        // With a VIP, each control-plane node is a load balancer too.
-        const bool balances = !facts_.vip.empty() && from.node.serves_api();
-        std::vector<std::string> addresses{balances ? facts_.vip : ""};
-        for (const MemberFacts& to : members_) {
-            if (&to == &from || !to.process) continue;
-            addresses.insert(addresses.end(), {to.peer, to.client});
-            if (balances) addresses.insert(addresses.end(), {to.api, to.proxy, to.balancer});
-        }
-        std::erase(addresses, "");
-        return ask_node<TextByName>(host_, from.node, "links",
-                                    json::object{{"addresses", json::value_from(addresses)},
-                                                 {"timeout", timeout.count() / 2}},
-                                    timeout);
+    // The reason of a failed check is on a page of its own.
+    base::Result<std::string> readiness_of(const MemberFacts& m, base::Millis timeout) const {
+        const std::string url = "https://" + m.api + "/readyz";
+        auto ready = http_get(url, host_.api_tls(), timeout);
+        const std::string error = ready ? "" : ready.error().message;
+        const std::size_t first = error.find(", ");
+        if (!error.starts_with("HTTP status") || first == error.npos) return ready;
+        const std::string check = error.substr(first + 2, error.find(' ', first + 2) - first - 2);
+        const auto page = http_call(url + "/" + check, host_.api_tls(), timeout / 4);
+        constexpr std::string_view kPrefix = "internal server error: ";
+        if (!page || !page->text().starts_with(kPrefix)) return ready;
+        return base::unavailable(
+            fmt::format("{}: {}", error, as_clause(page->text().substr(kPrefix.size()))));
     }
 
     base::Result<std::string> read_with_quorum(const std::string& url, base::Millis timeout) const {
@@ -196,17 +198,22 @@ class Gatherer {
         for (MemberFacts& m : members_) {
             if (m.process.failed())
                 round.seek(&m.ports, [&] {
-                    return probe_ports({m.peer, m.client, m.api}, timeout / 2);
+                    return probe_ports({m.peer, m.client, m.api}, timeout / 2, {m.peer, m.client});
                 });
             if (!m.process) continue;
             round.seek(&m.status, [&] { return status_of(m.node, timeout); });
-            if (m.report) round.seek(&m.links, [&] { return links_of(m, timeout); });
+            if (m.report)
+                round.seek(&m.links, [&] {
+                    return probe_from(host_, m.node, links_between(facts_, m), timeout);
+                });
+            if (m.report)
+                round.seek(&m.health, [&] {
+                    return ask_node<ProcessReport>(host_, m.node, "process", nullptr, timeout);
+                });
             if (m.node.is_learner) continue;
             round.seek(&m.quorum, [&] { return read_with_quorum(m.node.client_url, timeout); });
             if (m.node.is_arbiter) continue;
-            round.seek(&m.ready, [&] {
-                return http_get("https://" + m.api + "/readyz", host_.api_tls(), timeout);
-            });
+            round.seek(&m.ready, [&] { return readiness_of(m, timeout); });
         }
         round.finish();
     }
@@ -214,6 +221,7 @@ class Gatherer {
     // A clock that is far off makes this host reject every certificate.
     void look_at_clocks() {
         facts_.has_rejected_certificate = true;
+        facts_.clock = fmt::format("{:%FT%TZ}", fmt::gmtime(std::time(nullptr)));
         const auto clock = hosts::QuorumTime::measure(host_.files()).check_not_outvoted();
         if (!clock) facts_.clock_error = clock.error().message;
     }
@@ -352,14 +360,30 @@ class Gatherer {
         return out;
     }
 
+    void look_at_nodes(const Kubelets& kubelets) {
+        Round round;
+        round.seek(&facts_.kubelet_errors, [&] { return prober_.kubelet_errors(kubelets.ready); });
+        round.seek(&facts_.events, [&] { return prober_.node_events(kubelets); });
+        if (!kubelets.ready.empty())
+            round.seek(&facts_.addons, [&] { return prober_.addon_faults(kubelets); });
+        const Links links = links_to(kubelets);
+        for (MemberFacts& m : members_)
+            // Behind an egress proxy, a direct connection proves nothing.
+            if (m.report && m.node.serves_api() && !links.addresses.empty() &&
+                m.report->setting("egress-selector-config-file").empty())
+                round.seek(&m.kubelet_links, [&] {
+                    return probe_from(host_, m.node, links,
+                                      std::min(prober_.time_left(), base::Millis(4000)));
+                });
+        round.finish();
+    }
+
     void seek_api_facts(Round* round) {
         round->seek(&facts_.controllers, [this] { return prober_.controllers_canary(); });
         round->seek(&facts_.scheduler, [this] { return prober_.scheduler_canary(); });
         round->seek(&facts_.kubelets, [this] {
             auto kubelets = prober_.kubelets();
-            if (kubelets && !kubelets->ready.empty())
-                facts_.addons = prober_.addon_faults(*kubelets);
-            if (kubelets) facts_.kubelet_errors = prober_.kubelet_errors(kubelets->ready);
+            if (kubelets) look_at_nodes(*kubelets);
             return kubelets;
         });
         round->seek(&facts_.apiservices, [this] { return prober_.api_services(); });

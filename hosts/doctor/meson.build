@@ -4,7 +4,12 @@ sources += files(
   'diagnose.cc',
   'diagnose_api.cc',
   'diagnose_hosts.cc',
+  'diagnose_network.cc',
+  'diagnose_nodes.cc',
   'gather.cc',
+  'link_facts.cc',
+  'local_facts.cc',
   'member_state.cc',
+  'node_facts.cc',
   'output.cc',
 )

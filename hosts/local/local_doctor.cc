@@ -10,8 +10,11 @@
 #include "hosts/doctor/api_facts.h"
 #include "hosts/doctor/checks.h"
 #include "hosts/local/cluster.h"
+#include "hosts/node/last_exit.h"
 #include "hosts/node/member_warning.h"
 #include "hosts/supervisor/quarantine.h"
+#include "hosts/system/log_evidence.h"
+#include "hosts/system/process_probes.h"
 #include "hosts/system/shell.h"
 #include "kvstore/admin/key_calls.h"
 
@@ -91,6 +94,12 @@ class LocalDoctor {
                !m.status.failed(base::Code::kDeadlineExceeded);
     }
 
+    // For the end of a sentence.
+    std::string last_error_of(const std::string& name) const {
+        const std::string error = fatal_error_in_log(read_tail(cluster_.daemon(name).log()));
+        return error.empty() ? "" : "; it has exited: " + with_port_holders(error);
+    }
+
     std::string restart_cure(const std::string& name) const {
         return fmt::format("Run {} && {}. If that does not help, read {}.",
                            cluster_cure("kill-member " + name, directory_), up_,
@@ -115,7 +124,8 @@ class LocalDoctor {
         for (std::size_t i = 0; i < members_.size(); ++i) {
             const LocalMember& m = members_[i];
             if (!m.is_running)
-                checks_.add(Checks::kError, Check::kMember, m.name, m.name + " is not running",
+                checks_.add(Checks::kError, Check::kMember, m.name,
+                            m.name + " is not running" + last_error_of(m.name),
                             fmt::format("{} If it exits again, read {}.", cure,
                                         shell_word(cluster_.daemon(m.name).log())));
             else if (!responds(m))
@@ -200,8 +210,8 @@ class LocalDoctor {
             names.erase(m.name);
         for (const std::string& name : names)
             if (cluster_.daemon(name).pid() == 0)
-                checks_.add(Checks::kError, Check::kProcess, name, name + " is not running",
-                            "Run " + up_ + ".");
+                checks_.add(Checks::kError, Check::kProcess, name,
+                            name + " is not running" + last_error_of(name), "Run " + up_ + ".");
     }
 
     void check_kubeconfig() const {

@@ -20,6 +20,7 @@
 #include "hosts/settings/trial.h"
 #include "kvstore/admin/known_peers.h"
 #include "hosts/node/host_record.h"
+#include "hosts/node/last_exit.h"
 
 namespace tools {
 
@@ -329,7 +330,7 @@ base::Status MasterHost::forget() const {
         if (entry.path().filename().string().starts_with("cluster.key.before-"))
             fs::remove(entry.path(), ignored);
     remove_unused_spec_files(options_.directory, "");
-    for (const char* name : {kAppliedFile, kPodTunnelSocket})
+    for (const char* name : {kAppliedFile, kPodTunnelSocket, kLastErrorFile})
         fs::remove(files_.path(name), ignored);
     for (const char* name : kOwnFiles) {
         std::error_code ec;

@@ -13,6 +13,7 @@
 #include "base/program.h"
 #include "hosts/node/config_check.h"
 #include "hosts/node/host_record.h"
+#include "hosts/node/last_exit.h"
 #include "hosts/node/lineage.h"
 #include "hosts/node/master_host.h"
 #include "hosts/node/systemd_unit.h"
@@ -216,6 +217,7 @@ base::Status MasterHost::start_server() const {
     if (!has_systemd() && daemon().pid() != 0) return {};
     if (has_systemd() && !has_own_unit()) TRY_VOID(write_unit(server_program()));
     TRY_VOID(configure_service());
+    save_fatal_error(options_.directory, "");
     if (!has_systemd())
         return daemon().start({server_program(), "server", "--config", config_file()});
     // Readiness may depend on what the caller does next, such as announcing a new address.
@@ -237,6 +239,7 @@ base::Result<std::string> MasterHost::recent_log() const {
 }
 
 std::string MasterHost::last_words() const {
+    if (std::string error = last_fatal_error(*this); !error.empty()) return error;
     if (has_systemd()) return "see journalctl -u " + unit() + " for the cause";
     const auto log = base::read_file(daemon().log());
     if (!log) return "there is no log file";
@@ -262,7 +265,8 @@ base::Status MasterHost::wait_ready(base::Millis timeout) const {
             http_call(health, serves_api() ? api_tls() : tls().client(), kCallTimeout);
         TRY_VOID(check_not_replaced(data_dir()));
         if (ready && ready->status == 200) return {};
-        if (!has_systemd() && daemon().pid() == 0)
+        // systemd may not have begun the start yet, and repeats it after most errors.
+        if ((!has_systemd() || !saved_fatal_error(options_.directory).empty()) && !runs())
             return base::unavailable("the control plane exited: " + last_words());
         if (std::chrono::steady_clock::now() > until)
             return base::unavailable(fmt::format(

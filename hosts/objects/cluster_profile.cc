@@ -189,6 +189,10 @@ base::Result<ClusterProfile> current_profile(const MasterHost& host, base::Milli
         TRY(const auto peer, net::Endpoint::parse(member.peer_url));
         out.servers.push_back(net::Endpoint{peer.host, own.port}.to_string());
     }
+    if (!config.store.vip.empty())
+        out.endpoint = net::Endpoint{config.store.vip, own.port}.to_string();
+    else if (const auto shared = net::Endpoint::parse(hosts::api_url(keyring, "")))
+        out.endpoint = shared->to_string();
     TRY_VOID(out.check());
     return out;
 }

@@ -26,6 +26,7 @@ struct ClusterProfile {
     std::string ca;                    // PEM; verifies the API server, also as a client
     std::string issuer;                // the name of the CA that signs the nodes' certificates
     std::vector<std::string> node_port_addresses;  // CIDRs; none: only the Node's address
+    std::string endpoint;  // the VIP or the API's address as HOST:PORT, for when no member responds
     int revision = 0;
     bool balances_services = false;
     bool enforces_network_policy = false;
@@ -40,7 +41,7 @@ struct ClusterProfile {
 };
 BOOST_DESCRIBE_STRUCT(ClusterProfile, (),
                       (pod_network, pod_cidr, service_cidr, dns_address, domain, minor, servers, ca,
-                       issuer, node_port_addresses, revision, balances_services,
+                       issuer, node_port_addresses, endpoint, revision, balances_services,
                        enforces_network_policy, has_registries, registries))
 
 // Adds to `wanted` the settings that come with a pod network, unless it has them. `current` is the

@@ -19,9 +19,12 @@
 #include "hosts/node/host_store.h"
 #include "hosts/node/lineage.h"
 #include "hosts/node/live_cluster.h"
+#include "hosts/node/member_roles.h"
+#include "hosts/system/own_address.h"
 #include "hosts/system/progress.h"
 #include "hosts/system/remove_tree.h"
 #include "hosts/system/shell.h"
+#include "hosts/worker/worker_host.h"
 #include "kvstore/admin/identity.h"
 #include "kvstore/admin/member_id.h"
 #include "kvstore/admin/snapshots.h"
@@ -39,6 +42,9 @@ constexpr base::Millis kQuorumTimeout{6000};
 constexpr std::chrono::seconds kTokenLife = std::chrono::hours(1);
 // For a clock that is behind the snapshot: more than a cluster writes between two snapshots.
 constexpr std::int64_t kLostRevisions = 1'000'000'000;
+
+// Has the family of a drill. An earlier release has given a family to real clusters too.
+constexpr const char* kDrillKey = "/coxswain/drill";
 
 std::string now_text() {
     return fmt::format("{:%Y%m%dT%H%M%SZ}", fmt::gmtime(std::time(nullptr)));
@@ -122,20 +128,65 @@ base::Status start_successor(const MasterHost& host, bool /*resumes*/) {
     return {};
 }
 
-base::Status print_next_steps(const MasterHost& host, const RecoveryOptions& flags) {
-    if (host.config().value_or(Config()).store.vip.empty())
+// Prints the command for the hosts of the old cluster, with the roles that they had.
+base::Status print_join_lines(const MasterHost& host, const Epoch& epoch, int count) {
+    TRY(const Target store, host_target(host));
+    TRY(const TextByName recorded, recorded_workers(store));
+    const std::set<std::string> former(epoch.former_members.begin(), epoch.former_members.end());
+    std::vector<std::string> workers;
+    for (const auto& [name, url] : recorded)
+        if (former.contains(url)) workers.push_back(name);
+    const bool all_work =
+        former.empty() ? has_worker(host.files().directory()) : workers.size() >= former.size();
+    TRY(const std::string line, make_join_line(host, count, kTokenLife));
+    say("within one hour, run this command on {} (on a node of the old cluster, run coxctl leave "
+        "--force first):",
+        count == 1 ? "the other control-plane node"
+                   : fmt::format("each of the {} other control-plane nodes", count));
+    fmt::print("{}{}\n", line, all_work ? " --worker" : "");
+    if (all_work || workers.empty()) return {};
+    say("for {}, which also ran pods, use this command instead:", fmt::join(workers, ", "));
+    fmt::print("{} --worker\n", line);
+    return {};
+}
+
+base::Status print_next_steps(const MasterHost& host, const RecoveryOptions& flags,
+                              const Epoch& epoch) {
+    const Config config = host.config().value_or(Config());
+    if (config.store.vip.empty())
         say("if the cluster has load balancers, update them with coxctl haproxy-config --from "
             "haproxy.cfg: now, so that they use no member of the old cluster, and again after the "
             "other nodes have joined");
-    if (flags.masters < 2) return {};
-    TRY(const std::string line, make_join_line(host, flags.masters - 1, kTokenLife));
-    say("within one hour, run this command on {} (on a node of the old cluster, run coxctl leave "
-        "--force first):",
-        flags.masters == 2
-            ? "the other control-plane node"
-            : fmt::format("each of the {} other control-plane nodes", flags.masters - 1));
-    fmt::print("{}\n", line);
-    return {};
+    TRY(const hosts::Keyring keyring, host.files().open_keyring());
+    if (!config.store.pod_network.empty() && config.store.vip.empty() &&
+        hosts::api_url(keyring, "").empty())
+        say("on each worker that does not know this host's address, run what coxctl token create "
+            "--worker prints");
+    return flags.masters < 2 ? base::Status() : print_join_lines(host, epoch, flags.masters - 1);
+}
+
+// Also after a recovery of the drill itself.
+base::Result<bool> runs_drill(const Target& store, const StoredLineage& lineage) {
+    const Epoch last = lineage.latest();
+    if (last.family == lineage.cluster) return true;
+    TRY(const auto mark, store.call(hosts::range_of(kDrillKey)));
+    return !last.ends_drill && !mark.kvs().empty() && mark.kvs(0).value() == last.family;
+}
+
+// The Node of that name, if there is one, is that of the lost host.
+base::Result<WorkerConfig> plan_restored_worker(const MasterHost& host, const Config& config) {
+    TRY(const ClusterProfile cluster, profile_of(config));
+    TRY_VOID(check_worker_address(address_towards(host.api_url()).value_or(""), cluster));
+    return plan_worker({.name = host.name(), .host_directory = host.files().directory()}, cluster,
+                       nullptr);
+}
+
+base::Status add_restored_worker(const MasterHost& host) {
+    // An interrupted run may have set it up.
+    if (has_worker(host.files().directory())) return start_worker();
+    TRY(const Config config, host.config());
+    TRY(const WorkerConfig worker, plan_restored_worker(host, config));
+    return add_worker(worker, host);
 }
 
 base::Status run_recovery(HostChange change, const RecoveryOptions& flags) {
@@ -146,15 +197,19 @@ base::Status run_recovery(HostChange change, const RecoveryOptions& flags) {
     // An interrupted run may have decided on a drill.
     TRY(const Target store, host_target(*host));
     TRY(const StoredLineage lineage, stored_lineage(store));
-    if (lineage.latest().family == lineage.cluster) {
+    TRY(const bool is_drill, runs_drill(store, lineage));
+    if (is_drill) {
+        if (flags.is_worker) say("a drill runs no pods, so this host is not a worker");
         say("inspect this copy with kubectl --kubeconfig {}, and then delete it with coxctl leave "
             "--delete-cluster on this host",
             shell_word(host->files().kubeconfig()));
         return {};
     }
-    TRY_VOID(print_next_steps(*host, flags));
+    // The other nodes can join even if that fails.
+    base::Status worker = flags.is_worker ? add_restored_worker(*host) : base::Status();
+    TRY_VOID(print_next_steps(*host, flags, lineage.latest()));
     print_checkup(flags.host.directory, "now");
-    return {};
+    return worker;
 }
 
 void name_old_members(const std::set<std::string>& urls) {
@@ -294,6 +349,7 @@ base::Status restore_drill(const MasterHost& host, const RecoveryOptions& flags,
     TRY_VOID(host.write(keyring, key, ""));
     TRY(Succession succession, seal_epoch(host, flags.file, {.command = "coxctl restore"}, true));
     TRY(succession.values[std::string(hosts::kKeyringKey)], host.files().keyring());
+    succession.values[kDrillKey] = cluster_text(succession.cluster);
     return make_data(host, flags.file, host.data_dir(), succession);
 }
 
@@ -390,6 +446,11 @@ base::Status restore(const RecoveryOptions& flags) {
     change.plan = [&]() -> base::Result<MasterHost> {
         TRY(const MasterHost host, MasterHost::plan(flags.host, keyring.settings, ""));
         if (!flags.is_drill) TRY_VOID(check_vip_is_unused(keyring, flags.host.api_port));
+        if (flags.is_worker && !flags.is_drill) {
+            TRY(const Spec spec, spec_from_lines(keyring.settings));
+            TRY(const Config config, config_of(resolve_spec(spec, {})));
+            TRY_VOID(plan_restored_worker(host, config));
+        }
         if (!flags.dry_run) return host;
         fmt::print("write {}\nrestore the data into {}\n{}\n", host.config_file(), host.data_dir(),
                    host.describe_start());

@@ -17,6 +17,7 @@ struct RecoveryOptions {
     std::string file;         // restore: the snapshot
     std::string cluster_key;  // restore: the path of cluster.key, or its contents
     bool is_drill = false;    // restore: the new cluster is an inert copy
+    bool is_worker = false;   // restore: this host runs pods too, unless it is a drill
     int masters = 3;          // planned number of control-plane nodes
     bool dry_run = false;     // only check, and print the steps
 };

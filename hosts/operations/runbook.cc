@@ -33,6 +33,22 @@ std::ptrdiff_t count_arbiters(const RunbookFacts& facts) {
     return std::ranges::count(facts.voters, true, &Voter::is_arbiter);
 }
 
+std::vector<std::string> worker_names(const RunbookFacts& facts) {
+    std::vector<std::string> out;
+    for (const Voter& node : facts.voters)
+        if (node.is_worker) out.push_back(node.name);
+    return out;
+}
+
+// For a join step that replaces those nodes.
+std::string advice_on_workers(const std::vector<std::string>& names) {
+    if (names.empty()) return "";
+    return fmt::format(
+        " The command for {} has `--worker`, so install coxswain-node first. A host that keeps the "
+        "name keeps the Node. Otherwise, remove the old one with `kubectl delete node`.",
+        fmt::join(names, ", "));
+}
+
 // The name of a voter other than `except` that has an API server, or "". It prefers this host.
 std::string api_node(const RunbookFacts& facts, const std::string& except = "") {
     std::string out;
@@ -93,7 +109,9 @@ void add_doctor_step(const RunbookFacts& facts, const std::string& on, RunbookPa
 }
 
 std::string advice_on_clients(const RunbookFacts& facts) {
-    if (!facts.vip.empty() || !facts.balancer.empty()) return "";
+    if (!facts.vip.empty() || !facts.balancer.empty())
+        return fmt::format(" Workers from coxctl find the nodes through {}.",
+                           facts.vip.empty() ? facts.balancer : "the VIP");
     return fmt::format(
         " This cluster has no VIP or load balancer, so clients use the nodes' own addresses. If "
         "one of those is gone, give administrators a new copy of {}/admin.kubeconfig, and change "
@@ -151,7 +169,10 @@ void finish_recovery(const RunbookFacts& facts, const std::string& on, const cha
         page->steps.push_back(join_step(
             facts, others == 1 ? "one other host" : fmt::format("each of {} other hosts", others),
             command, false));
-        page->steps.back().text += " After an hour, get a new one from `coxctl token create`.";
+        page->steps.back().text += " After an hour, get a new one from `coxctl token create`";
+        page->steps.back().text +=
+            worker_names(facts).empty() ? "." : ", and add `--worker` for a host that runs pods.";
+        page->steps.back().text += advice_on_workers(worker_names(facts));
     }
     for (std::ptrdiff_t i = 0; i < arbiters; ++i) {
         page->steps.push_back({on, "coxctl token create --arbiter", "coxctl join"});
@@ -271,11 +292,20 @@ RunbookPage lost_all(const RunbookFacts& facts) {
     if (!facts.outside_files.empty())
         text += fmt::format(" Also put these files in place, because no snapshot has them: {}.",
                             fmt::join(facts.outside_files, ", "));
+    const std::vector<std::string> workers = worker_names(facts);
+    const bool all_work = std::ssize(workers) == std::ssize(facts.voters) - count_arbiters(facts);
+    if (!workers.empty())
+        text += all_work ? " Also install coxswain-node, because this host will run pods."
+                         : fmt::format(
+                               " If this host replaces one that ran pods ({}), install "
+                               "coxswain-node, and add `--worker` to `coxctl restore`.",
+                               fmt::join(workers, ", "));
     page.steps = {{kNewHost, "", "", text},
                   find_snapshot(facts),
                   {kNewHost,
                    "coxctl restore SNAPSHOT --cluster-key KEY" + masters_flag(facts) +
-                       port_flag(facts) + (facts.s3.url.empty() ? "" : s3_flags(facts.s3)),
+                       (all_work ? " --worker" : "") + port_flag(facts) +
+                       (facts.s3.url.empty() ? "" : s3_flags(facts.s3)),
                    "ready: ",
                    "Check the host's clock first. To rehearse, add `--drill` and stop after this "
                    "step: that copy does not affect the cluster or its backups."}};
@@ -326,6 +356,7 @@ RunbookPage lost_voter(const RunbookFacts& facts, const Voter& lost) {
         join_step(facts, kNewHost, "token create", lost.is_arbiter)};
     page.steps.back().text +=
         fmt::format(" To reuse {}'s host, run `coxctl leave --force` there first.", lost.name);
+    if (lost.is_worker) page.steps.back().text += advice_on_workers({lost.name});
     if (!lost.is_arbiter) add_balancer_step(facts, on, "", &page);
     add_doctor_step(facts, on, &page);
     const std::ptrdiff_t spare = (voters - 1) / 2 - 1;

@@ -16,6 +16,7 @@ struct RunbookFacts {
         std::string name;  // empty if only its address is known
         std::string url;
         bool is_arbiter = false;
+        bool is_worker = false;  // it runs pods too
     };
     std::string host;          // the name of the node that prints the runbook
     std::vector<Node> voters;  // not empty

@@ -37,7 +37,7 @@ class Upgrade final : public RollingChange {
         if (outdated_.size() == facts.members.size()) return hazards;
         for (const Finding& f :
              diagnose(gather_facts(host_, {kMaxCheckTime, options_.dry_run})).findings)
-            if (f.is_error)
+            if (f.is_error && f.reaches(Gate::kClosed))
                 hazards.push_back(
                     fmt::format("Some members already run {}, which may have caused a fault: {} {}",
                                 options_.version, f.problem, f.cure));

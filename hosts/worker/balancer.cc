@@ -76,10 +76,17 @@ struct Backend {
     net::Endpoint endpoint;
     std::optional<tcp::endpoint> address;
     bool is_member = true;
+    bool is_last_resort = false;
     bool is_ready = false;
-    int failures = 0;  // consecutive
+    bool is_degraded = false;  // it asks for no new connections, unless all others do too
+    int failures = 0;          // consecutive
     std::vector<std::weak_ptr<Link>> links;
 
+    // The lowest is the best.
+    int rank() const {
+        if (is_last_resort) return is_ready ? 2 : 4;
+        return is_ready ? int(is_degraded) : 3;
+    }
     void close_links() {
         for (const auto& weak : std::exchange(links, {}))
             if (const auto link = weak.lock()) link->close();
@@ -123,27 +130,34 @@ class Balancer final : public LoopbackBalancer {
         loop_.join();
     }
 
-    void set_servers(const std::vector<std::string>& servers) override {
+    void set_servers(const std::vector<std::string>& members,
+                     const std::string& last_resort) override {
+        std::vector<std::string> servers = members;
+        servers.push_back(last_resort);
         loop_.run_and_wait([&] {
             for (const auto& [name, backend] : backends_)
                 backend->is_member = std::ranges::count(servers, name) > 0;
             std::erase_if(backends_, [](const auto& entry) { return !entry.second->is_member; });
             for (const std::string& name : servers) {
                 const auto endpoint = net::Endpoint::parse(name);
-                if (!endpoint || backends_.contains(name)) continue;
+                if (name.empty() || !endpoint || backends_.contains(name)) continue;
                 backends_[name] = std::make_shared<Backend>(Backend{*endpoint});
                 tasks_.spawn("check", check(backends_[name]));
             }
+            for (const auto& [name, backend] : backends_)
+                backend->is_last_resort = std::ranges::count(members, name) == 0;
         });
     }
 
   private:
     // A random ready one. Any other is better than none, because the checks may be what fails.
     std::shared_ptr<Backend> choose() const {
-        std::vector<std::shared_ptr<Backend>> ready, others;
-        for (const auto& [name, backend] : backends_)
-            if (backend->address) (backend->is_ready ? ready : others).push_back(backend);
-        const auto& from = ready.empty() ? others : ready;
+        std::vector<std::shared_ptr<Backend>> from;
+        for (const auto& [name, backend] : backends_) {
+            if (!backend->address || (!from.empty() && backend->rank() > from[0]->rank())) continue;
+            if (!from.empty() && backend->rank() < from[0]->rank()) from.clear();
+            from.push_back(backend);
+        }
         return from.empty() ? nullptr : from[std::uint8_t(base::random_bytes(1)[0]) % from.size()];
     }
 
@@ -180,6 +194,7 @@ class Balancer final : public LoopbackBalancer {
             resolve(backend);
             const auto response = co_await client.send(request, kCheckTimeout);
             if (tasks_.stopping()) break;
+            backend->is_degraded = response && !response->headers.get("coxswain-degraded").empty();
             record(backend.get(), response ? response->status : 0);
             (void)co_await base::sleep_for(kCheckInterval);
         }

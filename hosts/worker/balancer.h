@@ -25,7 +25,10 @@ class LoopbackBalancer {
     virtual ~LoopbackBalancer() = default;
 
     // Each as HOST:PORT.
-    virtual void set_servers(const std::vector<std::string>& servers) = 0;
+    void set_servers(const std::vector<std::string>& servers) { set_servers(servers, ""); }
+    // `last_resort` gets connections only while it is ready and none of `servers` is.
+    virtual void set_servers(const std::vector<std::string>& servers,
+                             const std::string& last_resort) = 0;
 };
 
 }  // namespace tools

@@ -81,7 +81,7 @@ base::Result<std::string> request_node_certificate(const ApiEndpoint& api, const
 base::Status renew_node_certificates(const WorkerView& view) {
     const std::string client = worker_file("pki/node.pem");
     TRY(const std::string pem, base::read_file(client));
-    TRY(const auto info, net::parse_certificate(pem));
+    TRY(const auto info, in_context(net::parse_certificate(pem), client));
     const auto now = hosts::Clock::now(), issued = info.not_before + net::kBackdating;
     if (now > info.not_after)
         return base::unavailable(

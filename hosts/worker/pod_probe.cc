@@ -1,5 +1,6 @@
 #include "hosts/worker/pod_probe.h"
 
+#include <absl/cleanup/cleanup.h>
 #include <fcntl.h>
 #include <fmt/format.h>
 #include <fmt/ranges.h>
@@ -14,9 +15,12 @@
 #include "api/address_range.h"
 #include "api/codec/json.h"
 #include "base/program.h"
+#include "hosts/system/log_evidence.h"
 #include "hosts/system/network_probes.h"
+#include "hosts/worker/evidence.h"
 #include "hosts/worker/filter_rules.h"
 #include "hosts/worker/host_network.h"
+#include "hosts/worker/pod_addresses.h"
 #include "hosts/worker/supervisor.h"
 
 namespace tools {
@@ -24,10 +28,6 @@ namespace tools {
 namespace {
 
 constexpr base::Millis kProbeTimeout{1500};
-
-bool has_responded(const std::string& state) {
-    return is_reachable(state) || state == kPortClosed;
-}
 
 base::Result<int> new_network_namespace() {
     return std::async(std::launch::async,
@@ -42,14 +42,60 @@ base::Result<int> new_network_namespace() {
         .get();
 }
 
+// What a firewall's rule about the pods' addresses contains, such as "10.244.".
+std::string pod_prefix(const ClusterProfile& cluster) {
+    return cluster.pod_cidr.substr(0,
+                                   cluster.pod_cidr.find('.', cluster.pod_cidr.find('.') + 1) + 1);
+}
+
+struct OverlayPeer {
+    std::string name;
+    std::string ip;    // of flannel's interface, which has the first address of the Node's CIDR
+    std::string mac;   // of that interface
+    std::string host;  // the address to which flannel sends
+
+    std::string through_overlay() const { return fmt::format("{}:{}", ip, kKubeletPort); }
+    std::string directly() const { return fmt::format("{}:{}", host, kKubeletPort); }
+};
+
+std::vector<OverlayPeer> overlay_peers(const boost::json::array& nodes) {
+    const std::string flannel = "/metadata/annotations/flannel.alpha.coreos.com~1";
+    std::vector<OverlayPeer> out;
+    for (const auto& node : nodes) {
+        const std::string cidr = string_at(node, "/spec/podCIDR");
+        const auto backend = api::parse_json(string_at(node, flannel + "backend-data"));
+        OverlayPeer peer{string_at(node, "/metadata/name"), cidr.substr(0, cidr.find('/')),
+                         string_at(backend.value_or(nullptr), "/VtepMAC"),
+                         string_at(node, flannel + "public-ip")};
+        if (api::read_ip(peer.ip) && api::read_ip(peer.host)) out.push_back(std::move(peer));
+    }
+    return out;
+}
+
+base::Status check_overlay_entries(const HostFacts& host, const OverlayPeer& peer) {
+    const auto show = [&](const char* table, const char* verb) {
+        const auto text = run_tool({host.program("ip"), table, verb, peer.ip}, 5);
+        return as_clause(text ? text->substr(0, text->find(" uid ")) : text.error().message);
+    };
+    const std::string problem = "The pods of " + peer.name + " are unreachable, because ";
+    if (const std::string route = show("route", "get"); route.find(" dev flannel.") == route.npos)
+        return base::not_found(fmt::format(
+            "{}the route to them does not use flannel's interface: {}. The worker restarts "
+            "flanneld. Remove any route or rule that takes precedence.",
+            problem, route));
+    if (show("neighbor", "show").find(peer.mac) != std::string::npos) return {};
+    return base::not_found(problem +
+                           "flannel's neighbor entry for them is missing or wrong. The worker "
+                           "restarts flanneld.");
+}
+
 }  // namespace
 
 base::Result<std::unique_ptr<PodProbe>> PodProbe::open(const HostFacts& host,
                                                        const std::string& cni) {
     std::unique_ptr<PodProbe> out(new PodProbe(cni));
     for (std::size_t index = 0; index < out->sandboxes_.size(); ++index)
-        if (const auto done = out->attach(host, index); !done)
-            return done.error().with_context("The CNI plugin cannot set up a pod's network");
+        TRY_VOID(out->attach(host, index, &out->sandboxes_.at(index)));
     return out;
 }
 
@@ -59,35 +105,49 @@ PodProbe::~PodProbe() {
 }
 
 // See the CNI specification, section 2.
-base::Status PodProbe::attach(const HostFacts& host, std::size_t index) {
-    Sandbox& sandbox = sandboxes_.at(index);
-    TRY(sandbox.namespace_fd, new_network_namespace());
+base::Result<boost::json::value> PodProbe::call_plugin(const HostFacts& host, std::size_t index,
+                                                       const Sandbox& sandbox,
+                                                       const char* verb) const {
     const std::string input = std::string(kWorkerRun) + "/probe.json";
     TRY_VOID(update_file(input, cni_));
-    const auto call = [&](const char* verb) -> base::Result<boost::json::value> {
-        const std::filesystem::path ipam = host.program("host-local");
-        TRY(const auto run,
-            base::run_program(
-                {.command = {host.program("ptp")},
-                 .environment = {{"CNI_COMMAND", verb},
-                                 {"CNI_CONTAINERID", fmt::format("coxswain-probe-{}", index)},
-                                 {"CNI_NETNS",
-                                  fmt::format("/proc/{}/fd/{}", ::getpid(), sandbox.namespace_fd)},
-                                 {"CNI_IFNAME", "eth0"},
-                                 {"CNI_PATH", ipam.parent_path()}},
-                 .input = input},
-                std::chrono::seconds(30)));
-        auto result = api::parse_json(run.output).value_or(nullptr);
-        if (run.exit.is_success()) return result;
-        return base::unavailable("ptp " + run.exit.text() + ": " + string_at(result, "/msg"));
+    const std::filesystem::path ipam = host.program("host-local");
+    TRY(const auto run,
+        base::run_program(
+            {.command = {host.program("ptp")},
+             .environment = {{"CNI_COMMAND", verb},
+                             {"CNI_CONTAINERID", fmt::format("{}{}", kProbeSandbox, index)},
+                             {"CNI_NETNS",
+                              fmt::format("/proc/{}/fd/{}", ::getpid(), sandbox.namespace_fd)},
+                             {"CNI_IFNAME", "eth0"},
+                             {"CNI_PATH", ipam.parent_path()}},
+             .input = input},
+            std::chrono::seconds(30)));
+    auto result = api::parse_json(run.output).value_or(nullptr);
+    if (run.exit.is_success()) return result;
+    return base::unavailable("ptp " + run.exit.text() + ": " +
+                             as_clause(string_at(result, "/msg")));
+}
+
+base::Status PodProbe::attach(const HostFacts& host, std::size_t index, Sandbox* sandbox) const {
+    const auto add = [&]() -> base::Result<boost::json::value> {
+        TRY(sandbox->namespace_fd, new_network_namespace());
+        // An earlier process may have left its address allocated.
+        TRY_VOID(call_plugin(host, index, *sandbox, "DEL"));
+        return call_plugin(host, index, *sandbox, "ADD");
     };
-    // An earlier process has left its address allocated.
-    TRY_VOID(call("DEL"));
-    TRY(const auto result, call("ADD"));
+    TRY(const auto result, in_context(add(), "The CNI plugin cannot set up a new pod's network"));
     TRY_VOID(run_tool({host.program("ip"), "link", "set", string_at(result, "/interfaces/0/name"),
                        "group", std::to_string(kProbeDeviceGroup)}));
     const std::string cidr = string_at(result, "/ips/0/address");
-    sandbox.address = cidr.substr(0, cidr.find('/'));
+    sandbox->address = cidr.substr(0, cidr.find('/'));
+    return {};
+}
+
+base::Status PodProbe::makes_sandbox(const HostFacts& host) const {
+    Sandbox sandbox;
+    const absl::Cleanup close = [&] { ::close(sandbox.namespace_fd); };
+    TRY_VOID(attach(host, sandboxes_.size(), &sandbox));
+    TRY_VOID(call_plugin(host, sandboxes_.size(), sandbox, "DEL"));
     return {};
 }
 
@@ -101,44 +161,60 @@ base::Status PodProbe::inside(const std::function<base::Status()>& work) const {
         .get();
 }
 
-base::Result<std::vector<std::string>> PodProbe::silent_of(
-    const std::vector<std::string>& all) const {
-    std::vector<std::string> out;
+base::Result<std::map<std::string, std::string>> PodProbe::states_of(
+    const std::vector<std::string>& addresses, bool with_full_size) const {
+    std::map<std::string, std::string> out;
     TRY_VOID(inside([&] {
-        for (const auto& [address, state] : probe_ports(all, kProbeTimeout))
-            if (!has_responded(state)) out.push_back(address);
+        out = probe_ports(addresses, kProbeTimeout,
+                          with_full_size ? addresses : std::vector<std::string>());
         return base::Status();
     }));
     return out;
 }
 
-base::Status PodProbe::reaches_pod(const ClusterProfile& cluster) const {
-    TRY(const auto silent, silent_of({sandboxes_[1].address + ":1"}));
-    if (silent.empty()) return {};
-    return base::unavailable(fmt::format(
-        "Pods cannot reach each other. Allow forwarding from and to {} in the host's firewall.",
-        cluster.pod_cidr));
+base::Status PodProbe::reaches_pod(const WorkerView& view) const {
+    const std::string& ip = sandboxes_[1].address;
+    TRY(auto states, states_of({ip + ":1"}));
+    if (has_responded(states[ip + ":1"])) return {};
+    return explain_loss(view.host, {"Pods cannot reach each other: " + states[ip + ":1"],
+                                    ip,
+                                    {pod_prefix(view.cluster), "forward", "FORWARD"},
+                                    "forwarding from and to " + view.cluster.pod_cidr});
 }
 
-base::Status PodProbe::reaches_service(const ClusterProfile& cluster) const {
-    TRY(const auto range, api::parse_range(cluster.service_cidr));
-    const std::string address = api::address_at(range, 0) + ":443";
-    return inside([&]() -> base::Status {
-        const std::string state = probe_ports({address}, kProbeTimeout)[address];
-        if (is_reachable(state)) return {};
+base::Status PodProbe::reaches_service(const WorkerView& view) const {
+    TRY(const auto range, api::parse_range(view.cluster.service_cidr));
+    const std::string ip = api::address_at(range, 0), address = ip + ":443";
+    TRY(auto states, states_of({address}));
+    if (is_reachable(states[address])) return {};
+    std::string problem =
+        fmt::format("Pods cannot reach the Service kubernetes at {}: {}", address, states[address]);
+    // For comparison: the host through the Service, and a pod without it.
+    const bool works_for_host = is_reachable(probe_ports({address}, kProbeTimeout)[address]);
+    TRY(states, states_of(view.cluster.servers));
+    if (!works_for_host &&
+        std::ranges::all_of(states, [](auto& s) { return is_reachable(s.second); }))
         return base::unavailable(
-            fmt::format("Pods cannot reach the Service kubernetes at {}: {}. Allow input and "
-                        "forwarding from {} in the host's firewall, or read {}.",
-                        address, state, cluster.pod_cidr, worker_file("kube-proxy/log")));
-    });
+            fmt::format("{}, although they reach the API servers' own addresses. Read {}.", problem,
+                        worker_file("kube-proxy/log")));
+    for (const auto& [server, state] : states)
+        if (!is_reachable(state)) problem += fmt::format(", nor {}: {}", server, state);
+    return explain_loss(view.host, {problem,
+                                    ip,
+                                    {pod_prefix(view.cluster), "443", ip},
+                                    "input and forwarding from " + view.cluster.pod_cidr});
 }
 
-base::Status PodProbe::resolves_names(const ClusterProfile& cluster) const {
+base::Status PodProbe::resolves_names(const WorkerView& view) const {
+    const ClusterProfile& cluster = view.cluster;
     // If the host gets no response either, the probe of CoreDNS itself reports that.
     if (inside([&] { return probe_dns(cluster); }) || !probe_dns(cluster)) return {};
-    return base::unavailable(
-        fmt::format("Pods cannot reach DNS at {}. Allow input from {} in the host's firewall.",
-                    cluster.dns_address, cluster.pod_cidr));
+    return explain_loss(
+        view.host,
+        {fmt::format("Pods cannot reach DNS at {}, although the host can", cluster.dns_address),
+         sandboxes_[0].address,
+         {pod_prefix(cluster), "port 53", cluster.dns_address},
+         "input from " + cluster.pod_cidr});
 }
 
 base::Status PodProbe::has_egress(const WorkerView& view) const {
@@ -146,44 +222,49 @@ base::Status PodProbe::has_egress(const WorkerView& view) const {
         if (ip == view.cluster.dns_address || ip.find(':') != ip.npos) continue;
         const std::string address = ip + ":53";
         if (!has_responded(probe_ports({address}, kProbeTimeout)[address])) break;
-        TRY(const auto silent, silent_of({address}));
-        if (silent.empty()) break;
-        return base::unavailable(fmt::format(
-            "Pods cannot reach the resolver {}, although the host can. Allow forwarding from and "
-            "to {} in the host's firewall.",
-            ip, view.cluster.pod_cidr));
+        TRY(auto states, states_of({address}));
+        if (has_responded(states[address])) break;
+        return explain_loss(
+            view.host, {fmt::format("Pods cannot reach the resolver {}, although the host can: {}",
+                                    ip, states[address]),
+                        ip,
+                        {pod_prefix(view.cluster), "forward", "FORWARD"},
+                        "forwarding from and to " + view.cluster.pod_cidr});
     }
     return {};
 }
 
-base::Status PodProbe::reaches_nodes(const boost::json::array& nodes) const {
-    std::map<std::string, const boost::json::value*> by_overlay_address;
-    std::vector<std::string> addresses, names;
-    const auto direct_address = [](const boost::json::value& node) {
-        const std::string ip =
-            string_at(node, "/metadata/annotations/flannel.alpha.coreos.com~1public-ip");
-        return ip.empty() ? ip : fmt::format("{}:{}", ip, kKubeletPort);
-    };
-    for (const auto& node : nodes) {
-        const std::string cidr = string_at(node, "/spec/podCIDR");
-        if (cidr.empty() || direct_address(node).empty()) continue;
-        // flannel's interface has the first address of the Node's CIDR.
-        addresses.push_back(fmt::format("{}:{}", cidr.substr(0, cidr.find('/')), kKubeletPort));
-        by_overlay_address[addresses.back()] = &node;
-    }
-    TRY(const auto silent, silent_of(addresses));
+base::Status PodProbe::reaches_nodes(const WorkerView& view,
+                                     const boost::json::array& nodes) const {
+    const std::vector<OverlayPeer> peers = overlay_peers(nodes);
+    std::vector<std::string> addresses(peers.size()), narrow;
+    std::ranges::transform(peers, addresses.begin(), &OverlayPeer::through_overlay);
+    TRY(auto states, states_of(addresses, true));
     addresses.clear();
-    for (const std::string& address : silent)
-        addresses.push_back(direct_address(*by_overlay_address[address]));
+    for (const OverlayPeer& peer : peers)
+        if (const std::string& state = states[peer.through_overlay()]; !has_responded(state))
+            addresses.push_back(peer.directly());
+        else if (state == kPortSmallOnly)
+            narrow.push_back(peer.name);
     auto direct = probe_ports(addresses, kProbeTimeout);
-    for (const std::string& address : silent)
-        if (const auto& node = *by_overlay_address[address];
-            direct[direct_address(node)] == kPortOpen)
-            names.push_back(string_at(node, "/metadata/name"));
-    if (names.empty()) return {};
-    return base::unavailable(
-        fmt::format("The pods of {} are unreachable. Allow UDP 8472 between the nodes.",
-                    fmt::join(names, ", ")));
+    for (const OverlayPeer& peer : peers) {
+        if (direct[peer.directly()] != kPortOpen) continue;
+        TRY_VOID(check_overlay_entries(view.host, peer));
+        return explain_loss(
+            view.host,
+            {fmt::format("The pods of {} are unreachable: its host responds at {}, but not through "
+                         "the VXLAN tunnel",
+                         peer.name, peer.host),
+             peer.host,
+             {"8472", "flannel", pod_prefix(view.cluster)},
+             "UDP 8472 between the nodes"});
+    }
+    if (narrow.empty()) return {};
+    return base::unavailable(fmt::format(
+        "Small packets reach the pods of {}, but those of the full MTU are lost. Make the path "
+        "between the hosts carry large packets, or lower the MTU of each worker's interface and "
+        "create the pods again.",
+        fmt::join(narrow, ", ")));
 }
 
 }  // namespace tools

@@ -14,6 +14,8 @@ namespace tools {
 
 namespace {
 
+constexpr base::Millis kSandboxTimeout{60'000};
+
 base::Result<std::string> call_runtime(const std::string& socket, const std::string& method,
                                        const std::string& request, base::Millis timeout) {
     auto out = base::run_blocking<std::string>([&](base::Loop& loop) -> base::Task<std::string> {
@@ -90,19 +92,26 @@ base::Status probe_runtime(const std::string& socket) {
     return {};
 }
 
-base::Status remove_pods(const std::string& socket) {
-    constexpr base::Millis kTimeout{60'000};
-    TRY(const std::string list, call_runtime(socket, "ListPodSandbox", "", kTimeout));
+base::Result<std::vector<std::string>> list_sandboxes(const std::string& socket) {
+    TRY(const std::string list, call_runtime(socket, "ListPodSandbox", "", kSandboxTimeout));
     TRY(const auto pods, first_field(list));
+    std::vector<std::string> out;
     for (const std::string& pod : pods) {
         TRY(const auto ids, first_field(pod));
+        out.insert(out.end(), ids.begin(), ids.end());
+    }
+    return out;
+}
+
+base::Status remove_pods(const std::string& socket) {
+    TRY(const auto ids, list_sandboxes(socket));
+    for (const std::string& id : ids) {
         google::protobuf::UnknownFieldSet fields;
-        for (const std::string& id : ids)
-            fields.AddLengthDelimited(1, id);
+        fields.AddLengthDelimited(1, id);
         std::string request;
         (void)fields.SerializeToString(&request);
         for (const char* method : {"StopPodSandbox", "RemovePodSandbox"})
-            TRY_VOID(call_runtime(socket, method, request, kTimeout));
+            TRY_VOID(call_runtime(socket, method, request, kSandboxTimeout));
     }
     return {};
 }

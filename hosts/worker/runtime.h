@@ -7,6 +7,8 @@ namespace tools {
 
 // Whether the CRI runtime at that socket serves.
 base::Status probe_runtime(const std::string& socket);
+// The IDs of its pods' sandboxes.
+base::Result<std::vector<std::string>> list_sandboxes(const std::string& socket);
 // Stops and removes all its pods, with their networks.
 base::Status remove_pods(const std::string& socket);
 

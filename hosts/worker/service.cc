@@ -10,15 +10,20 @@
 #include "hosts/keys/api_names.h"
 #include "hosts/node/config_check.h"
 #include "hosts/system/described_json.h"
+#include "hosts/system/log_evidence.h"
 #include "hosts/system/own_address.h"
 #include "hosts/system/progress.h"
 #include "hosts/system/remove_tree.h"
 #include "hosts/worker/balancer.h"
+#include "hosts/worker/evidence.h"
 #include "hosts/worker/filter_watch.h"
 #include "hosts/worker/host_network.h"
 #include "hosts/worker/node_credentials.h"
+#include "hosts/worker/pod_addresses.h"
 #include "hosts/worker/pod_probe.h"
+#include "hosts/worker/registration.h"
 #include "hosts/worker/runtime.h"
+#include "hosts/worker/steps.h"
 #include "hosts/worker/supervisor.h"
 #include "hosts/worker/volumes.h"
 
@@ -60,7 +65,7 @@ base::Status write_registry_files(const Registries& registries) {
     return {};
 }
 
-class WorkerService {
+class WorkerService : private Steps {
   public:
     WorkerService(LoopbackBalancer& balancer, ClusterProfile cluster)
         : balancer_(balancer), view_{.cluster = std::move(cluster)} {}
@@ -72,13 +77,14 @@ class WorkerService {
         if (!view_.address.empty()) {
             step("cluster", 5s, [this] { return follow_cluster(); });
             step("certificates", 60s, [this] { return renew_node_certificates(view_); });
+            step("node", 5s, [this] { return follow_node(); });
             const bool has_network = step("network", 30s, [this] { return set_up_network(view_); });
             if (step("filter", filter_->guards_services() ? 3s : 0s,
                      [this] { return filter_->keep(view_); }))
                 run_kubelet();
-            step("node", 5s, [this] { return follow_node(); });
             // A kubelet registers its Node only once.
-            if (lacks_node_) repair("node", 60s, [this] { return supervisor_.stop("kubelet"); });
+            if (lacks_node_ && !registration_.holds_kubelet())
+                repair("node", 60s, [this] { return supervisor_.stop("kubelet"); });
             step("reserve", 5s, [] { return keep_runtime_reserve(worker_file("reserve")); });
             step("disk", 15s, [this] { return check_volume_space(node_, api::kLocalVolumes); });
             if (!node_.is_null() && filter_->guards_services() && run(plan_kube_proxy(view_)))
@@ -87,54 +93,14 @@ class WorkerService {
             run_network_policy();
             if (has_network && view_.cluster.is_built_in()) run_pod_network();
         }
+        check_host();
         report();
         return problems().empty() ? 1000ms : 200ms;
     }
 
-    base::Status stop_programs() { return supervisor_.stop_all(); }
+    base::Status stop_programs() { return supervisor_.stop_node_programs(); }
 
   private:
-    struct Step {
-        base::SteadyTime due;
-        base::Millis retry{0};
-        std::string problem;
-        base::SteadyTime tolerated_since;  // its last success or repair
-    };
-
-    // Runs `work` once in each `period`, and sooner after a failure. Returns whether its last run
-    // succeeded.
-    bool step(const std::string& name, base::Millis period,
-              const std::function<base::Status()>& work) {
-        Step& state = steps_[name];
-        if (state.problem.empty()) state.tolerated_since = std::chrono::steady_clock::now();
-        if (std::chrono::steady_clock::now() >= state.due && g_is_interrupted == 0) {
-            const base::Status done = work();
-            std::string problem = done ? "" : done.error().message;
-            std::ranges::replace(problem, '\n', ' ');
-            if (problem != std::exchange(state.problem, problem))
-                say("{}: {}", name, done ? "ok" : problem);
-            state.retry = done ? 0ms : std::min(period, state.retry * 9 / 8 + 50ms);
-            state.due = std::chrono::steady_clock::now() + (done ? period : state.retry);
-        }
-        return state.problem.empty();
-    }
-
-    // Runs `cure` each time that the step has failed for another `patience`.
-    void repair(const std::string& name, base::Millis patience,
-                const std::function<base::Status()>& cure) {
-        Step& state = steps_[name];
-        const auto now = std::chrono::steady_clock::now();
-        if (state.problem.empty() || now < state.tolerated_since + patience) return;
-        say("{}: repairing", name);
-        if (const auto done = cure(); !done) say("{}: {}", name, done.error().message);
-        state.tolerated_since = now;
-    }
-
-    void make_all_due() {
-        for (auto& [name, state] : steps_)
-            state.due = {};
-    }
-
     bool run(const ProgramPlan& plan) {
         return step(plan.name, 0s, [&] { return supervisor_.keep_running(plan, view_.host); });
     }
@@ -148,18 +114,35 @@ class WorkerService {
         return out;
     }
 
+    std::vector<std::string> all_servers() const {
+        std::vector<std::string> out = own_servers();
+        std::ranges::copy(view_.cluster.servers, std::back_inserter(out));
+        if (!view_.cluster.endpoint.empty()) out.push_back(view_.cluster.endpoint);
+        return out;
+    }
+
+    void check_host() {
+        step("limits", 15s, check_host_limits);
+        step("processes", 15s, [this] { return supervisor_.check_processes(); });
+        if (view_.address.empty()) return;
+        step("programs", 60s, [this] { return check_programs(view_); });
+        step("server", 5s, [this] { return check_own_server(view_.config); });
+    }
+
     base::Status read_host() {
         TRY(view_.config, read_worker_config());
         std::string stamp = view_.config.runtime();
         for (const auto& [name, path] : find_programs(view_.config))
             stamp += stamp_of(path);
         if (stamp != std::exchange(programs_stamp_, stamp) ||
-            !api::release_of_version(view_.host.kubelet_version))
+            !api::release_of_version(view_.host.kubelet_version)) {
             view_.host = inspect_host(view_.config);
+            steps_["programs"].due = {};
+        }
 
         std::vector<std::string> servers = own_servers();
         std::ranges::copy(view_.cluster.servers, std::back_inserter(servers));
-        balancer_.set_servers(servers);
+        balancer_.set_servers(servers, view_.cluster.endpoint);
         std::string address = view_.config.address;
         for (const std::string& server : servers)
             if (address.empty()) address = address_towards(server).value_or("");
@@ -181,9 +164,7 @@ class WorkerService {
 
     base::Status follow_cluster() {
         auto cluster = fetch_profile(node_api());
-        if (!cluster)
-            return cluster.error().with_context(fmt::format(
-                "cannot use the API servers {}", fmt::join(view_.cluster.servers, ", ")));
+        if (!cluster) return explain_api_error(cluster.error(), all_servers());
         TRY(cluster->registries,
             cluster->has_registries ? fetch_registries(node_api()) : Registries());
         if (*cluster == view_.cluster) return {};
@@ -194,7 +175,7 @@ class WorkerService {
         make_all_due();
         if (cluster->is_built_in()) return {};
         for (const char* name : {"dns-certificate", "coredns", "dns", "cni", "forwarding", "pods",
-                                 "peers", "flanneld", "overlay"})
+                                 "sandbox", "peers", "flanneld", "overlay"})
             steps_.erase(name);
         probe_ = nullptr;
         TRY_VOID(supervisor_.stop("coredns"));
@@ -212,7 +193,7 @@ class WorkerService {
         step("images", 5s, [this] { return images_.import_missing(view_); });
         // After an upgrade that came too early, the previous kubelet keeps running.
         if (step("version", 0s, [this] { return check_kubelet(view_.host, view_.cluster); }) &&
-            !stamp_of(worker_file("pki/serving.pem")).empty())
+            !stamp_of(worker_file("pki/serving.pem")).empty() && !registration_.holds_kubelet())
             run(plan_kubelet(view_));
     }
 
@@ -273,24 +254,31 @@ class WorkerService {
         const std::string cidr = string_at(node_, "/spec/podCIDR");
         if (cidr.empty()) return;
         if (step("cni", 5s, [&] { return set_up_cni(cidr); }) && probe_ != nullptr) probe_pods();
+        for (const char* name : {"cni", "sandbox"})
+            repair(name, 5s, [this] { return release_leaked_addresses(view_); });
         step("peers", has_had_peer_ ? 15s : 3s, [this] { return find_peers(); });
         // A single node needs no overlay, and saves its memory.
         if (!has_had_peer_) return;
         ProgramPlan flannel = plan_flannel(view_);
-        // A new Node object lacks flannel's annotations.
-        flannel.command.insert(flannel.command.begin() + 1,
-                               "NODE_UID=" + string_at(node_, "/metadata/uid"));
+        // A new Node object lacks flannel's annotations, and flannel reads the MTU only once.
+        flannel.command.insert(
+            flannel.command.begin() + 1,
+            {"NODE_UID=" + string_at(node_, "/metadata/uid"), fmt::format("NODE_MTU={}", mtu_)});
         if (!run(flannel) || probe_ == nullptr) return;
         step("overlay", 15s, [this]() -> base::Status {
             TRY_VOID(tune_vxlan());
-            return probe_->reaches_nodes(peers_);
+            base::Status reached = probe_->reaches_nodes(view_, peers_);
+            lacks_routes_ = !reached && reached.error().code == base::Code::kNotFound;
+            return reached;
         });
         // A new process restores its interface and its routes.
-        repair("overlay", 5min, [this] { return supervisor_.stop("flanneld"); });
+        repair("overlay", lacks_routes_ ? 5s : 45s,
+               [this] { return supervisor_.stop("flanneld"); });
     }
 
     base::Status set_up_cni(const std::string& cidr) {
         TRY(const int mtu, mtu_at(view_.address));
+        mtu_ = mtu;
         TRY_VOID(update_file(view_.config.cni_file(), cni_config(cidr, mtu)));
         // Earlier releases put it there.
         if (view_.config.cni_file() != kSharedCniConfig) ::unlink(kSharedCniConfig);
@@ -302,9 +290,11 @@ class WorkerService {
     }
 
     void probe_pods() {
-        if (!step("forwarding", 15s, [this] { return probe_->reaches_pod(view_.cluster); }))
+        step("sandbox", 30s, [this] { return probe_->makes_sandbox(view_.host); });
+        if (!step("forwarding", 15s, [this] { return probe_->reaches_pod(view_); }))
             return repair("forwarding", 5s, [this] {
                 allow_forwarding(view_);
+                steps_["network"].due = {};
                 return base::Status();
             });
         step("pods", 15s, [this] { return probe_as_pod(); });
@@ -316,9 +306,9 @@ class WorkerService {
     }
 
     base::Status probe_as_pod() const {
-        TRY_VOID(probe_->resolves_names(view_.cluster));
+        TRY_VOID(probe_->resolves_names(view_));
         // Without the API, that Service has nothing to offer, and another step says so.
-        if (steps_.at("cluster").problem.empty()) TRY_VOID(probe_->reaches_service(view_.cluster));
+        if (steps_.at("cluster").problem.empty()) TRY_VOID(probe_->reaches_service(view_));
         return probe_->has_egress(view_);
     }
 
@@ -348,11 +338,12 @@ class WorkerService {
     }
 
     base::Status follow_node() {
-        const auto node = node_api().call("GET", node_path());
+        const auto node = registration_.follow(view_, supervisor_.runs("kubelet"));
         lacks_node_ = !node && node.error().code == base::Code::kNotFound;
-        if (lacks_node_)
-            return base::not_found("The kubelet has not registered the Node. Read " +
-                                   worker_file("kubelet/log") + ".");
+        // A copy of another host must leave that host's Node alone.
+        if (!node && node.error().code == base::Code::kAlreadyExists &&
+            registration_.holds_kubelet())
+            node_ = nullptr;
         TRY(node_, node);
         json::object responses;
         const auto read_volume = [](const std::string& name) {
@@ -361,20 +352,15 @@ class WorkerService {
         base::Status served = serve_volumes(node_, read_volume, api::kLocalVolumes, &responses);
         TRY_VOID(annotate(responses));
         if (view_.cluster.is_built_in() && string_at(node_, "/spec/podCIDR").empty())
-            return base::unavailable("The Node has no pod CIDR. Check that cluster-cidr has room.");
+            return base::unavailable(
+                "The Node has no pod CIDR. Run coxctl doctor on a control-plane node.");
         for (const auto& condition : array_at(node_, "/status/conditions"))
             if (string_at(condition, "/type") == "Ready" &&
                 string_at(condition, "/status") != "True" && view_.cluster.is_built_in())
-                return base::unavailable("The Node is not ready: " +
-                                         string_at(condition, "/message"));
+                return base::unavailable(fmt::format("The Node is not ready: {}. Read {}.",
+                                                     as_clause(string_at(condition, "/message")),
+                                                     worker_file("kubelet/log")));
         return served;
-    }
-
-    std::string problems() const {
-        std::string out;
-        for (const auto& [name, state] : steps_)
-            if (!state.problem.empty() && name != "report") out += state.problem + "\n";
-        return out;
     }
 
     // The Node comes first, so that doctor agrees with a command that has waited for the file.
@@ -393,15 +379,17 @@ class WorkerService {
     LoopbackBalancer& balancer_;
     WorkerView view_;
     Supervisor supervisor_;
-    std::map<std::string, Step> steps_;
     std::string programs_stamp_;
     json::value node_;              // null until it has been read
     json::array peers_;             // some other Nodes
     std::string page_, next_page_;  // the continue tokens before and after those
+    NodeRegistration registration_;
     ImageImporter images_;
     std::unique_ptr<FilterWatch> filter_ = FilterWatch::start();
     std::unique_ptr<PodProbe> probe_;
+    int mtu_ = 0;  // of the host's interface
     bool lacks_node_ = false;
+    bool lacks_routes_ = false;  // those of flannel
     bool has_had_peer_ = false;
     bool has_service_rules_ = false;
     bool has_policy_rules_ = false;  // since kube-router's last start

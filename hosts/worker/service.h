@@ -7,8 +7,8 @@
 
 namespace tools {
 
-// Runs until SIGTERM or SIGINT, and then stops the node programs. Pods keep running. If its own
-// executable is replaced, it runs the new one, and stops nothing.
+// Runs until SIGTERM or SIGINT, and then stops the node programs. Pods and CoreDNS keep running.
+// If its own executable is replaced, it runs the new one, and stops nothing.
 base::Status serve_worker();
 
 // The copy of the profile with which a worker starts.

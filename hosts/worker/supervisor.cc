@@ -7,6 +7,8 @@
 #include <csignal>
 
 #include "base/file.h"
+#include "hosts/system/log_evidence.h"
+#include "hosts/system/process_probes.h"
 
 namespace tools {
 
@@ -97,6 +99,7 @@ base::Status Supervisor::keep_running(const ProgramPlan& plan, const HostFacts& 
         return base::not_found(plan.name + " is missing. Install the package coxswain-node.");
     SupervisedDaemon& program = daemon(plan.name);
     const std::string drop_ins = active_drop_ins(plan.name);
+    note_exit(plan.name);
     if (program.keeps_exiting()) TRY_VOID(reject_drop_ins(plan.name));
     const base::Status followed = follow_drop_ins(plan.name);
     std::string stamp = fmt::format("{}\n{}{}{}", fmt::join(plan.command, " "), plan.config,
@@ -110,21 +113,48 @@ base::Status Supervisor::keep_running(const ProgramPlan& plan, const HostFacts& 
         TRY_VOID(update_file(program.path("stamp"), stamp));
         TRY_VOID(stop(plan.name));
     }
+    Run& run = runs_[plan.name];
+    std::error_code no_log;
+    const std::uintmax_t log_size = fs::file_size(program.log(), no_log);
     TRY_VOID(program.keep_running({plan.command, {{"PATH", path_variable(host)}}}));
+    if (!run.log_start && program.pid() != 0) run.log_start = no_log ? 0 : log_size;
+    const std::string cause = run.exit_line.empty() ? "" : ": " + run.exit_line;
     if (program.keeps_exiting())
-        return base::unavailable(
-            fmt::format("{} keeps exiting. Read {}.", plan.name, program.log()));
+        return base::unavailable(fmt::format("{} keeps exiting{}. Correct that. Its log is {}.",
+                                             plan.name, cause, program.log()));
     TRY_VOID(followed);
     if (::access((drop_ins + kRejected).c_str(), F_OK) == 0)
         return base::unavailable(fmt::format(
-            "{} fails with the files in {}, so it runs with the previous ones. Correct them; the "
-            "cause is in {}.",
-            plan.name, operators_drop_ins(plan.name), program.log()));
+            "{} fails with the files in {}, so it runs with the previous ones{}. Correct them. Its "
+            "log is {}.",
+            plan.name, operators_drop_ins(plan.name), cause, program.log()));
     return program.has_run_for(std::chrono::minutes(1)) ? remove_tree(drop_ins + kPrevious)
                                                         : base::Status();
 }
 
+void Supervisor::note_exit(const std::string& name) {
+    Run& run = runs_[name];
+    // A program may exit before it has been seen to run.
+    if (runs(name) || (!run.log_start && !daemon(name).keeps_exiting())) return;
+    const std::string output = read_tail(daemon(name).log(), run.log_start.value_or(0));
+    if (run.log_start || run.exit_line.empty())
+        run.exit_line = with_port_holders(exit_line(output));
+    run.log_start.reset();
+}
+
+base::Status Supervisor::check_processes() {
+    for (const char* name : kProgramNames) {
+        const int pid = daemon(name).pid();
+        if (const std::string trouble = pid == 0 ? "" : process_trouble(pid); !trouble.empty())
+            return base::unavailable(
+                fmt::format("{} {}. Run kill -KILL {} there, and the worker starts it again.", name,
+                            trouble, pid));
+    }
+    return {};
+}
+
 base::Status Supervisor::repair(const std::string& name) {
+    runs_.erase(name);
     TRY_VOID(daemon(name).stop(SIGKILL));
     daemon(name).reset_backoff();
     return reject_drop_ins(name);
@@ -135,14 +165,15 @@ SupervisedDaemon& Supervisor::daemon(const std::string& name) {
 }
 
 base::Status Supervisor::stop(const std::string& name) {
+    runs_[name].log_start.reset();
     TRY_VOID(daemon(name).stop(SIGTERM));
     daemon(name).reset_backoff();
     return {};
 }
 
-base::Status Supervisor::stop_all() {
-    for (const char* name : kProgramNames)
-        TRY_VOID(stop(name));
+base::Status Supervisor::stop_node_programs() {
+    for (const std::string name : kProgramNames)
+        if (name != "coredns") TRY_VOID(stop(name));
     return {};
 }
 

@@ -18,11 +18,23 @@ class Supervisor {
     // For a program that runs but does not work. Kills it, and fails the trial of its drop-ins.
     base::Status repair(const std::string& name);
     base::Status stop(const std::string& name);
-    base::Status stop_all();
+    // All but CoreDNS, which the pods that keep running need.
+    base::Status stop_node_programs();
+    bool runs(const std::string& name) { return daemon(name).pid() != 0; }
+    // Fails if a program runs, but is stopped or has no free file descriptors.
+    base::Status check_processes();
 
   private:
     SupervisedDaemon& daemon(const std::string& name);
+    // Call it before each attempt to start the program.
+    void note_exit(const std::string& name);
 
+    struct Run {
+        std::optional<std::uintmax_t> log_start;  // of a run whose exit is yet to be noted
+        std::string exit_line;                    // of the last one that has ended by itself
+    };
+
+    std::map<std::string, Run> runs_;
     std::map<std::string, SupervisedDaemon> daemons_;
 };
 

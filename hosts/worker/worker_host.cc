@@ -13,6 +13,7 @@
 #include "base/file.h"
 #include "hosts/keys/api_names.h"
 #include "hosts/node/config_check.h"
+#include "hosts/node/member_roles.h"
 #include "hosts/node/systemd_unit.h"
 #include "hosts/system/described_json.h"
 #include "hosts/system/own_address.h"
@@ -193,6 +194,7 @@ base::Status add_worker(const WorkerConfig& config, const MasterHost& member) {
     // The server may be creating the same objects.
     TRY_VOID(retry_for(base::Millis(15'000), [&] { return publish_profile(member); }));
     TRY_VOID(install_worker(config, {member.api_url(), member.api_tls()}));
+    TRY_VOID(record_worker_role(member, true));
     TRY_VOID(call_api(
         member, "PATCH", "/api/v1/nodes/" + config.name,
         json::parse(R"({"metadata": {"labels": {"node-role.kubernetes.io/control-plane": ""}}})")));
@@ -264,7 +266,7 @@ base::Status stop_worker() {
     if (has_systemd() && ::access(kWorkerUnitFile, F_OK) == 0)
         TRY_VOID(run_tool({"systemctl", "disable", "--now", kWorkerUnit}, 120));
     TRY_VOID(worker_daemon().stop(SIGTERM));
-    return Supervisor().stop_all();  // those of a killed service
+    return Supervisor().stop_node_programs();  // those of a killed service
 }
 
 base::Status remove_worker(const WorkerRemoval& options) {
@@ -278,6 +280,7 @@ base::Status remove_worker(const WorkerRemoval& options) {
             return stopped.error().with_context("cannot stop the pods (--force continues)");
         say("warning: pods may run until the next reboot: {}", stopped.error().message);
     }
+    TRY_VOID(Supervisor().stop("coredns"));
     unlink_default_runtime();
     if (view.cluster.is_built_in()) remove_built_in_network(view);
     (void)run_tool({view.host.program("nft"), table_removal(kSourceRangeTable)});

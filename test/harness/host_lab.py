@@ -253,9 +253,9 @@ def follow(finding: dict[str, str], here: LabHost) -> bool:
         return correct_clocks([here, named[finding["subject"]]])
     if "timedatectl set-ntp true on each" in cure:
         return correct_clocks(nodes)
-    if "or a wrong clock" in cure and correct_clocks([named[finding["subject"]]]):
+    if "but TLS fails" in cure and correct_clocks([named[finding["subject"]]]):
         return True
-    if cure.startswith("Check the routes"):
+    if "Repair the network between them" in cure:
         namespaces.mend()
     elif cure.startswith(("Run coxctl start on each node", "Run coxctl start on the stopped nodes")):
         start_together(nodes)
@@ -297,7 +297,9 @@ def follow(finding: dict[str, str], here: LabHost) -> bool:
             return False
         replace(named[match[1]], here, "--replace", match[1])
     elif match := re.match(
-        r"(?:Run|Unless .*?, run) ((?:chmod|rm|coxctl) (?!doctor)(?:(?! on |, ).)*?)(?: on (m\d))?\.(?: |$)", cure
+        r"(?:Run|Unless .*?, run|Correct that error, and run) "
+        r"((?:chmod|rm|coxctl) (?!doctor)(?:(?! on |, ).)*?)(?: on (m\d))?\.(?: |$)",
+        cure,
     ):
         node = named[match[2]] if match[2] else here
         node.boot()

@@ -2,8 +2,9 @@
 
 #include "hosts/doctor/doctor.h"
 
-#include <gtest/gtest.h>
+#include <gmock/gmock.h>
 
+#include "hosts/node/last_exit.h"
 #include "hosts/node/member_warning.h"
 #include "hosts/system/network_probes.h"
 
@@ -210,6 +211,102 @@ TEST(Doctor, ARestartCuresDeletedDataOnlyIfTheOthersHaveAQuorum) {
     facts.members[1].node.is_learner = true;
     EXPECT_TRUE(diagnose(facts).findings.at(0).cure.starts_with("Do not stop it"));
     EXPECT_NE(stop_hazard(member_states(facts), "a"), "");
+}
+
+// The report has `evidence`, and names none of the usual suspects unless that does.
+void expect_evidence(const Facts& facts, const std::string& evidence) {
+    const std::string report = findings_text(diagnose(facts).findings);
+    EXPECT_THAT(report, testing::HasSubstr(evidence));
+    for (const char* guess : {"firewall", "Allow", "MTU", "cut off", "descriptors", "recover"})
+        EXPECT_TRUE(report.find(guess) == report.npos || evidence.find(guess) != evidence.npos)
+            << report;
+}
+
+// b does not respond, and its ports are in these states.
+Facts with_silent_member(const std::string& client, const std::string& others) {
+    Facts facts = healthy_facts();
+    MemberFacts& b = facts.members[1];
+    b = {b.name, b.node, b.peer, b.client, b.api};
+    b.process = base::unavailable("x");
+    b.ports = TextByName{{b.client, client}, {b.peer, others}, {b.api, others}};
+    return facts;
+}
+
+TEST(Doctor, ASilentMemberGetsOnlyTheCauseThatWasTested) {
+    expect_evidence(with_silent_member(kPortClosed, kPortClosed), "Run coxctl start on b");
+    expect_evidence(with_silent_member(kPortOpen, kPortOpen), "Run coxctl doctor on b");
+    expect_evidence(with_silent_member(kPortSmallOnly, kPortOpen), "full MTU are lost");
+    expect_evidence(with_silent_member(kPortTimedOut, kPortOpen), "Allow TCP to b:2379");
+    Facts facts = with_silent_member(kPortTimedOut, kPortTimedOut);
+    expect_evidence(facts, "Start the host b");
+    facts.members[2].links = TextByName{{"b:2379", kPortOpen}};
+    expect_evidence(facts, "c reaches it, but this host does not");
+    facts.claims["10.0.0.2"] = {"02:00:00:00:00:01", "02:00:00:00:00:02"};
+    expect_evidence(facts, "Several hosts respond to ARP for the address 10.0.0.2");
+}
+
+TEST(Doctor, NamesThatDoNotResolveAreNoLostHosts) {
+    const std::string state = kPortUnresolved + std::string("b: DNS has not responded in time");
+    Facts facts = with_silent_member(state, state);
+    facts.members.pop_back();
+    facts.members[0].quorum = base::unavailable("x");
+    expect_evidence(facts, "Correct /etc/hosts or DNS on this host");
+    facts.members.clear();
+    facts.known_ports = TextByName{{"b:2379", state}};
+    expect_evidence(facts, "Correct /etc/hosts or DNS on this host");
+}
+
+TEST(Doctor, ThisHostSaysWhyItsServerDoesNotRespond) {
+    const DiskReport disk{.free = 1e10, .total = 1e12};
+    for (const char* live_cluster : {"", "https://a:6443"}) {
+        Facts facts = with_silent_member(kPortClosed, kPortClosed);
+        facts.live_cluster = live_cluster;
+        facts.own_server = OwnServer{.name = "b", .disk = disk, .fatal_error = "no space"};
+        expect_evidence(facts, "its server has exited: no space");
+        facts.own_server->disk.lacks_inodes = true;
+        expect_evidence(facts, "no free inodes");
+        facts.own_server->fatal_error = kNodeWasRemoved;
+        expect_evidence(facts, "Run coxctl leave --force here");
+        facts.own_server =
+            OwnServer{.name = "b", .runs = true, .disk = disk, .trouble = "is stuck"};
+        expect_evidence(facts, "its server is stuck");
+    }
+}
+
+// The members see that at the kubelet's port of the worker w, and at another one.
+Facts with_worker(const std::string& kubelet, const std::string& control) {
+    Facts facts = healthy_facts();
+    facts.kubelets = Kubelets{.ready = {"w"}, .ports = {{"w", {"w:10250", "w:10256"}}}};
+    facts.kubelet_errors = TextByName{{"w", ""}};
+    facts.members[0].kubelet_links = TextByName{{"w:10250", kubelet}, {"w:10256", control}};
+    return facts;
+}
+
+TEST(Doctor, AKubeletsPortIsBlockedOnlyIfAnotherResponds) {
+    EXPECT_TRUE(diagnose(with_worker(kPortOpen, kPortTimedOut)).findings.empty());
+    expect_evidence(with_worker(kPortTimedOut, kPortOpen), "Allow TCP to w:10250");
+    expect_evidence(with_worker(kPortTimedOut, kPortTimedOut), "Start the host w");
+    expect_evidence(with_worker(kPortClosed, kPortOpen), "Run coxctl doctor on w");
+}
+
+TEST(Doctor, NoReadyNodeIsAnErrorThatStopsNoRollout) {
+    Facts facts = with_worker(kPortClosed, kPortOpen);
+    facts.kubelet_errors = TextByName();
+    facts.kubelets->not_ready = std::exchange(facts.kubelets->ready, {});
+    expect_evidence(facts, "its host responds, but refuses its port");
+    const Finding down = diagnose(facts).findings.at(0);
+    EXPECT_TRUE(down.is_error && !down.reaches(Gate::kClosed));
+    facts.kubelets->ready = {"v"};
+    EXPECT_FALSE(diagnose(facts).findings.at(0).is_error);
+}
+
+TEST(Doctor, TwoHoldersOfTheVipBlameVrrpOnlyIfBothAreMasters) {
+    Facts facts = healthy_facts();
+    facts.members[1].report->holds_vip = true;
+    facts.members[0].health = facts.members[1].health = ProcessReport{.vrrp_state = "MASTER"};
+    expect_evidence(facts, "Allow VRRP");
+    facts.members[1].health->vrrp_state = "BACKUP";
+    expect_evidence(facts, "keepalived on b is in the state BACKUP");
 }
 
 }  // namespace

@@ -118,6 +118,18 @@ TEST(Runbook, SeparateLoadBalancersAreUpdatedBeforeAndAfterTheJoins) {
                     "each of 2 other hosts: ", update, "the surviving node: coxctl doctor"));
 }
 
+TEST(Runbook, ANodeThatRanPodsReturnsWithItsWorker) {
+    RunbookFacts facts = cluster_of("abC");
+    EXPECT_THAT(to_text(page_of(facts, "lost-b")), Not(HasSubstr("`--worker`")));
+    facts.voters[1].is_worker = true;
+    for (const char* name : {"lost-b", "lost-quorum", "lost-all"})
+        EXPECT_THAT(to_text(page_of(facts, name)), HasSubstr("for b has `--worker`")) << name;
+    const auto restore = testing::EndsWith("KEY --control-plane-nodes 2 --worker");
+    EXPECT_THAT(steps_of(facts, "lost-all"), Not(Contains(restore)));
+    facts.voters[0].is_worker = true;
+    EXPECT_THAT(steps_of(facts, "lost-all"), Contains(restore));
+}
+
 TEST(Runbook, ARestoreNamesTheBucketButNoCredential) {
     RunbookFacts facts = cluster_of("a");
     facts.api_port = 443;

@@ -4,10 +4,12 @@
 import atexit
 import base64
 import contextlib
+import http.client
 import json
 import os
 import pathlib
 import re
+import resource
 import signal
 import socket
 import ssl
@@ -18,8 +20,8 @@ import time
 from collections.abc import Iterator
 from typing import Any
 
-from harness import HAPROXY_USER, contains, equal, free_port, https_server, main, run
-from harness.loopback import CLIENT_PORT, ROOT, LoopbackHost, replaced, start
+from harness import HAPROXY_USER, contains, equal, eventually, free_port, https_server, main, run
+from harness.loopback import API_PORT, CLIENT_PORT, ROOT, LoopbackHost, replaced, start
 
 a, b, c = nodes = [LoopbackHost(name, 11 + i) for i, name in enumerate("abc")]
 ENDPOINT = f"127.0.0.10:{free_port()}"
@@ -232,6 +234,37 @@ def hung_controllers_and_schedulers() -> None:
         a.names("--timeout=5s", controllers="did not act", scheduler="did not act")
 
 
+def the_cause_of_an_exit() -> None:
+    c.coxctl("stop")
+    with socket.create_server((c.address, CLIENT_PORT)):
+        c.fails("start", reason=f"(pid {os.getpid()})")
+    (c.state / "log").unlink()
+    c.names(member="its server has exited: ")
+    c.coxctl("start")
+    equal((c.dir / "last-error").exists(), False)
+
+
+def a_server_without_file_descriptors_is_not_ready() -> None:
+    tls = ssl.create_default_context(cafile=c.dir / "ca.crt")
+    tls.load_cert_chain(c.dir / "master.pem")
+    check = http.client.HTTPSConnection(c.address, API_PORT, context=tls)
+
+    def readiness() -> str:
+        check.request("GET", "/readyz")
+        return check.getresponse().read().decode()
+
+    eventually("it is ready", lambda: readiness() == "ok")
+    limits = resource.prlimit(c.pid(), resource.RLIMIT_NOFILE)
+    resource.prlimit(c.pid(), resource.RLIMIT_NOFILE, (3, limits[1]))
+    try:
+        with socket.create_connection((c.address, API_PORT)):
+            eventually("it is not ready", lambda: "[-]listener failed" in readiness())
+            c.names("--timeout=3s", member="has reached its limit of 3 open files")
+    finally:
+        resource.prlimit(c.pid(), resource.RLIMIT_NOFILE, limits)
+    eventually("it is ready again", lambda: readiness() == "ok")
+
+
 def a_hung_member_and_a_lost_quorum() -> None:
     with suspended(c.pid()):
         contains(str(c.findings()), "c does not respond")
@@ -258,6 +291,8 @@ main(
         old_and_damaged_snapshots,
         an_alarm_and_a_member_that_never_started,
         hung_controllers_and_schedulers,
+        a_server_without_file_descriptors_is_not_ready,
+        the_cause_of_an_exit,
         a_hung_member_and_a_lost_quorum,
         an_object_that_crashes_a_controller_costs_only_itself,
     ]

@@ -123,6 +123,8 @@ def is_inert(output):
     write(spare, "only-in-the-drill")
     equal("only-in-the-drill" in config_maps(m1), False)
     spare.coxctl("snapshot", "save", SHARED / "drill.db")
+    again = spare.coxctl("recover", "--force", errors=True)
+    equal(re.findall(r"coxctl join|--force|haproxy|old cluster", again), [], again)
     spare.coxctl("leave", "--delete-cluster")
 
 

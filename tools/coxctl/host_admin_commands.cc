@@ -13,6 +13,7 @@
 #include "hosts/local/cluster.h"
 #include "hosts/engine/joint_change.h"
 #include "hosts/node/host_store.h"
+#include "hosts/node/member_roles.h"
 #include "hosts/system/http_call.h"
 #include "hosts/objects/node_token.h"
 #include "hosts/operations/revocation.h"
@@ -50,19 +51,23 @@ struct Flags {
 base::Status create_token(const MasterHost& host) {
     TRY(const std::chrono::seconds seconds, parse_ttl(flags.life));
     TRY_VOID(host.check_serves_api());
+    std::string role = flags.arbiter ? " --arbiter" : "";
     if (!flags.replaces.empty()) {
         TRY(const Target store, host_target(host));
         TRY(const auto list, current_members(store));
-        if (list.find(&ClusterNode::name, flags.replaces) == nullptr)
+        const ClusterNode* old = list.find(&ClusterNode::name, flags.replaces);
+        if (old == nullptr)
             return base::invalid_argument(
                 "--replace " + shell_word(flags.replaces) +
                 ": the cluster has no such member; coxctl member list shows the names");
+        TRY(const TextByName workers, recorded_workers(store));
+        if (!flags.arbiter && old->serves_api() && workers.contains(old->name)) role = " --worker";
     }
     TRY(const std::string line, flags.worker ? make_worker_join_line(host, seconds)
                                 : flags.node ? make_node_join_line(host, seconds)
                                              : make_join_line(host, flags.uses, seconds,
                                                               flags.standby ? "standby" : "join"));
-    fmt::print("{}{}{}\n", line, flags.arbiter ? " --arbiter" : "",
+    fmt::print("{}{}{}\n", line, role,
                flags.replaces.empty() ? "" : " --replace " + shell_word(flags.replaces));
     TRY(const hosts::Keyring keyring, host.files().open_keyring());
     if (flags.node && hosts::api_url(keyring, "").empty())

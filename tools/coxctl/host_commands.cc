@@ -18,6 +18,7 @@
 #include "hosts/doctor/doctor.h"
 #include "hosts/node/host_api.h"
 #include "hosts/node/host_store.h"
+#include "hosts/node/member_roles.h"
 #include "hosts/operations/join_host.h"
 #include "hosts/migration/migrate.h"
 #include "hosts/system/own_address.h"
@@ -116,7 +117,10 @@ base::Status plan_member_worker(const MasterHost& host, const Config& config,
                                 const ApiEndpoint* api) {
     TRY(const ClusterProfile cluster, profile_of(config));
     TRY_VOID(check_worker_address(address_towards(host.api_url()).value_or(""), cluster));
-    TRY(flags.worker, plan_worker(flags.worker, cluster, api, flags.join.replaces));
+    // After a recovery, the Node is still there, and its local volumes depend on it.
+    const bool returns = api != nullptr && succeeds_worker(host);
+    TRY(flags.worker,
+        plan_worker(flags.worker, cluster, api, returns ? host.name() : flags.join.replaces));
     flags.has_planned_worker = true;
     return {};
 }
@@ -513,7 +517,7 @@ void add_host_commands(CLI::App& app) {
                      "Change the IP address or DNS name at which other hosts reach this one.");
     command(app, "stop",
             "Stop this host's control plane and worker until coxctl start, also across reboots. "
-            "Pods keep running.",
+            "Pods and their DNS keep running.",
             stop)
         ->add_flag("--force", flags.rollout.force, "Proceed although this ends the quorum.");
     auto* again = command(app, "restart",

@@ -26,6 +26,7 @@ base::Status leave_worker() {
         member && !leave_flags.force && call_api(*member, "DELETE", "/api/v1/nodes/" + config.name);
     say("{} is no longer a worker{}", config.name,
         is_deleted ? "" : "; run kubectl delete node " + config.name);
+    if (member) say("if it joins again and should run pods, the join command needs --worker");
     return {};
 }
 

@@ -130,12 +130,13 @@ void add_recovery_commands(CLI::App& app) {
                     "Test the snapshot on a copy that replaces no cluster, and has neither the "
                     "cluster's VIP and API names nor its uploads.");
     again->add_flag("--force", flags.force, "Accept a snapshot that was taken of a drill.");
+    again->add_flag("--worker", flags.is_worker, "Also run pods on this host, unless it is a drill.");
     add_host_options(again, &flags.host);
     add_s3_options(again, &s3_flags);
     again
         ->add_flag("--in-place", is_in_place,
                    "Replace the data on all nodes of this running cluster, after saving it.")
-        ->excludes("--drill", "--masters", "--name", "--address", "--state-dir", "--api-port", "--client-port",
+        ->excludes("--drill", "--worker", "--masters", "--name", "--address", "--state-dir", "--api-port", "--client-port",
                    "--peer-port");
 }
 

@@ -8,8 +8,10 @@
 
 #include "hosts/node/host_store.h"
 #include "hosts/node/live_cluster.h"
+#include "hosts/node/member_roles.h"
 #include "hosts/operations/runbook.h"
 #include "hosts/settings/spec.h"
+#include "hosts/worker/worker_host.h"
 #include "tools/coxctl/host_commands.h"
 
 namespace tools {
@@ -18,9 +20,12 @@ namespace {
 
 // Needs no quorum. If this node's member is down, it asks the others that this host remembers.
 void read_members(const MasterHost& host, RunbookFacts* facts) {
+    TextByName workers;
     const auto ask = [&](const std::vector<std::string>& urls) -> base::Result<Membership> {
         TRY(const Target store, host_target(host, urls));
-        return known_members(store);
+        TRY(Membership members, known_members(store));
+        workers = recorded_workers(store).value_or(TextByName());
+        return members;
     };
     std::set<std::string> others = remembered_members(host);
     others.erase(host.client_url());
@@ -44,6 +49,9 @@ void read_members(const MasterHost& host, RunbookFacts* facts) {
         for (const std::string& url : others)
             facts->voters.push_back({.url = url});
     }
+    for (RunbookFacts::Node& node : facts->voters)
+        node.is_worker = node.name == host.name() ? has_worker(host.files().directory())
+                                                  : !node.is_arbiter && workers.contains(node.name);
     std::ranges::sort(facts->voters, {}, &RunbookFacts::Node::name);
     std::ranges::sort(facts->standbys, {}, &RunbookFacts::Node::name);
 }

@@ -25,6 +25,8 @@
 #include "base/version.h"
 #include "hosts/agent/node_agent.h"
 #include "hosts/supervisor/role_supervisor.h"
+#include "hosts/node/last_exit.h"
+#include "hosts/node/lineage.h"
 #include "hosts/node/self_restart.h"
 #include "hosts/settings/trial.h"
 #include "hosts/system/systemd_notify.h"
@@ -53,15 +55,22 @@ using tools::Config;
 std::vector<std::string> g_command_line;
 // Of a control-plane node.
 std::optional<tools::ConfigTrial> g_trial;
+std::string g_host_directory, g_data_directory;
 // Where the settings come from, once they are read.
 tools::GivenSettings g_given;
 
 int fail(const base::Error& cause) {
-    const base::Error error = tools::with_origin(cause, g_given);
+    base::Error error = tools::with_origin(cause, g_given);
+    const bool is_removed = dynamic_cast<const tools::MemberRemoved*>(error.detail.get()) != nullptr;
+    if (!g_host_directory.empty()) {
+        // The datastore's own advice is for a member that coxctl has not set up.
+        if (is_removed && !tools::replaced_by(g_data_directory))
+            error.message = tools::kNodeWasRemoved;
+        tools::save_fatal_error(g_host_directory, error.message);
+    }
     fmt::print(stderr, "coxswain: {}\n", error.message);
     if (g_trial && g_trial->revert(error.message).value_or(false)) tools::restart_after_exit();
     // No restart can help. The unit lists this status in RestartPreventExitStatus.
-    const bool is_removed = dynamic_cast<const tools::MemberRemoved*>(error.detail.get()) != nullptr;
     return is_removed && tools::has_service_manager() ? EX_CONFIG : 1;
 }
 
@@ -94,6 +103,11 @@ void wait_for_signal(const sigset_t& set, void (*each_second)() = nullptr) {
 // The process ends as on a signal: everything is stopped in order.
 void stop_process() {
     kill(getpid(), SIGTERM);
+}
+
+void stop_removed_node() {
+    if (!g_host_directory.empty()) tools::save_fatal_error(g_host_directory, tools::kNodeWasRemoved);
+    stop_process();
 }
 
 // For --shutdown-delay-duration, and then until the clients of `api` have moved, or until the next
@@ -249,7 +263,8 @@ void notify_when_ready(tools::ApiRole& api) {
 
 Exit run_server(const Config& config, const sigset_t& signals) {
     TRY(const auto store, tools::StoreRole::start(config));
-    store->on_end(stop_process, tools::restart_self);
+    if (!g_host_directory.empty()) tools::save_fatal_error(g_host_directory, "");
+    store->on_end(stop_removed_node, tools::restart_self);
     TRY(const auto keys, keep_keys(config, store.get()));
     if (!config.serves_api()) return run_without_api(signals, *store, keys.get());
     tools::NodeAgent* agent = store->agent();
@@ -365,8 +380,11 @@ std::string version_line() {
 Exit run_command(const Command& command, tools::ConfigReader& reader, const sigset_t& signals) {
     const Config& config = reader.config;
     g_given = reader.given();
-    if (command.run == run_server && !config.host_dir.empty())
+    if (command.run == run_server && !config.host_dir.empty()) {
+        g_host_directory = config.host_dir;
+        g_data_directory = config.store.data_dir;
         TRY_VOID(g_trial.emplace(config.host_dir).count_start());
+    }
     TRY_VOID(tools::complete(reader, command.id));
     TRY_VOID(tools::HostRole::prepare(config));
     TRY_VOID(tools::validate(config, command.id));

@@ -70,7 +70,7 @@ def packet_loss_and_a_wrong_route() -> None:
     b.drop("loss", "numgen random mod 100 < 10")
     reports = [a.shell("coxctl doctor")[1] for _ in range(6)]
     contains(str(reports), "The network loses packets")
-    equal("is unreachable at" in str(reports), False, reports)
+    equal([text for text in ("is unreachable at", "MTU") if text in str(reports)], [], reports)
     b.drop("loss", None)
     b.run("ip", "route", "add", "blackhole", a.address)
     names("m2 reaches none of m1's ports", c)
@@ -91,7 +91,7 @@ def a_leftover_vip_and_a_forgotten_load_balancer() -> None:
         f"vrrp_instance other {{\n{same}priority 254\nvirtual_ipaddress {{\n{vip}\n}}\n}}\n"
     )
     router.start("keepalived", "--dont-fork", "-f", SHARED / "router")
-    names("Stop keepalived on any other host")
+    names("Stop keepalived there")
     router.pkill("TERM", "keepalived")
     cure_all(a)
 
@@ -159,6 +159,18 @@ def a_removed_member() -> None:
     cure_all(a)
 
 
+def a_node_that_was_replaced_before_a_recovery() -> None:
+    start()
+    a.coxctl("member", "remove", c.name)
+    eventually("it stops", lambda: not c.pkill(0, "coxswain"))
+    b.power_off()
+    a.coxctl("recover")
+    code, output = c.shell("coxctl start")
+    equal((code, "member add" in output), (1, False), output)
+    contains(output, "this node was removed from the cluster; run coxctl leave --force here")
+    names("This node was removed from the cluster", c)
+
+
 def a_restore_that_only_one_member_has_committed() -> None:
     staged = [node.dir / "state/data/restore.staged" for node in (a, b)]
     restore = restore_until_m3_prepares()
@@ -185,13 +197,13 @@ def strangers_on_the_api_port_and_on_the_vip() -> None:
     b.start(
         sys.executable, "-c", f"import socket, time; s = socket.create_server(('{b.address}', 6443)); time.sleep(99)"
     )
-    names(f"any other program that listens on {b.address}:6443")
+    names("its port 6443 is used by python", b)
     b.power_off()
     cure_all(a)
     stranger = namespaces.NamespaceHost("stranger", 9)
     greet = "; ".join(f"echo >/dev/udp/{node.address}/9" for node in nodes)
     stranger.start("bash", "-c", f"while sleep 0.3; do ip neighbor flush all; {greet}; done")
-    names("another host uses that address")
+    names("Several hosts respond to ARP for the address")
     stranger.power_off()
     cure_all(a)
 
@@ -278,7 +290,7 @@ def a_disk_from_before_a_revocation() -> None:
     c.revert_to_image()
     c.boot()
     c.shell("timeout 5 coxctl start")
-    cures("other CAs")
+    cures("but TLS fails")
 
 
 def a_changed_address_and_a_changed_vip() -> None:
@@ -370,6 +382,7 @@ def the_only_nodes_data_is_deleted() -> None:
 main(
     [
         a_survivor_without_its_log,
+        a_node_that_was_replaced_before_a_recovery,
         blocked_ports_of_one_node,
         a_blocked_vip_seen_from_its_holder,
         followers_that_cannot_reach_each_other,

@@ -1,0 +1,91 @@
+#include "hosts/system/process_probes.h"
+
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+
+#include <algorithm>
+#include <cstring>
+#include <fstream>
+#include <set>
+
+#include "base/ascii.h"
+#include "base/file.h"
+#include "hosts/system/remove_tree.h"
+#include "hosts/system/text.h"
+
+namespace tools {
+
+namespace {
+
+// As the links in /proc/PID/fd name them. See proc_net(5).
+std::set<std::string> sockets_listening_on(std::uint16_t port) {
+    constexpr std::size_t kLocal = 1, kState = 3, kInode = 9;
+    std::set<std::string> out;
+    for (const std::string name : {"tcp", "tcp6", "udp", "udp6"}) {
+        std::ifstream table("/proc/net/" + name);
+        for (std::string line; std::getline(table, line);) {
+            std::istringstream words(line);
+            const std::vector<std::string> fields(std::istream_iterator<std::string>(words), {});
+            if (fields.size() > kInode && fields[kLocal].ends_with(fmt::format(":{:04X}", port)) &&
+                fields[kState] == (name.starts_with("tcp") ? "0A" : "07"))
+                out.insert("socket:[" + fields[kInode] + "]");
+        }
+    }
+    return out;
+}
+
+// The first word after `key` in a file of /proc, or "".
+std::string word_after(const std::string& path, const std::string& key) {
+    const std::string text = base::read_file(path).value_or("");
+    const std::size_t at = text.find(key);
+    std::string out;
+    if (at != text.npos) std::istringstream(text.substr(at + key.size())) >> out;
+    return out;
+}
+
+}  // namespace
+
+std::string PortHolder::text() const {
+    return fmt::format("{} (pid {})", printable_ascii(name), pid);
+}
+
+std::vector<PortHolder> holders_of_port(std::uint16_t port) {
+    const std::set<std::string> sockets = sockets_listening_on(port);
+    std::vector<PortHolder> out;
+    if (sockets.empty()) return out;
+    const auto is_wanted = [&](const std::filesystem::path& descriptor) {
+        std::error_code closed;
+        return sockets.contains(read_symlink(descriptor, closed));
+    };
+    for (const std::filesystem::path& process : entries_of("/proc"))
+        if (const auto pid = int(std::strtol(process.filename().c_str(), nullptr, 10));
+            pid > 0 && std::ranges::any_of(entries_of(process / "fd"), is_wanted))
+            out.push_back({pid, word_after(process / "status", "Name:")});
+    return out;
+}
+
+std::string with_port_holders(std::string error) {
+    std::size_t at = base::to_lower(error).find("address already in use");
+    long port = 0;
+    while (port <= 0 && at != error.npos && at > 0 && (at = error.rfind(':', at - 1)) != error.npos)
+        port = std::strtol(error.c_str() + at + 1, nullptr, 10);
+    std::vector<std::string> names;
+    if (port > 0 && port <= UINT16_MAX)
+        for (const PortHolder& holder : holders_of_port(std::uint16_t(port)))
+            names.push_back(holder.text());
+    if (names.empty()) return error;
+    return fmt::format("{}; port {} is used by {}", error, port, fmt::join(names, ", "));
+}
+
+std::string process_trouble(int pid) {
+    constexpr long kSpareDescriptors = 3;
+    const std::string directory = fmt::format("/proc/{}/", pid);
+    if (word_after(directory + "status", "\nState:") == "T") return "is stopped by a signal";
+    const long limit =
+        std::strtol(word_after(directory + "limits", "Max open files").c_str(), nullptr, 10);
+    const auto open = std::ssize(entries_of(directory + "fd"));
+    if (limit == 0 || open + kSpareDescriptors < limit) return "";
+    return fmt::format("has reached its limit of {} open files", limit);
+}
+
+}  // namespace tools
