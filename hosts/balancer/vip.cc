@@ -20,6 +20,7 @@
 #include "hosts/system/log_evidence.h"
 #include "hosts/system/network_probes.h"
 #include "hosts/system/own_address.h"
+#include "hosts/system/process_probes.h"
 #include "hosts/system/progress.h"
 #include "hosts/system/shell.h"
 
@@ -119,8 +120,8 @@ class BalancerDaemon : public SupervisedDaemon {
         if (was_running) return {};
         if (!keeps_exiting())
             return base::unavailable(name() + " is not running yet; see " + log());
-        return base::unavailable(fmt::format("{} keeps exiting, and its log ends with: {}", name(),
-                                             as_clause(log_tail())));
+        return base::unavailable(
+            fmt::format("{} keeps exiting: {}", name(), with_port_holders(exit_line(log_tail()))));
     }
 
   private:

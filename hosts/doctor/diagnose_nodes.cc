@@ -64,6 +64,15 @@ struct NodeChecks : Checks {
         return "its host does not respond: " + states.begin()->first;
     }
 
+    std::string cure_for_unready(const std::string& node) const {
+        if (!kubelets.ports.contains(node)) return describe(node);
+        const WorkerPorts& ports = kubelets.ports.at(node);
+        if (kubelets.reasons.contains(node) || any_state(states_of(ports.kubelet), has_responded) ||
+            any_state(states_of(ports.control), has_responded))
+            return fmt::format("Run coxctl doctor on {}.", node);
+        return fmt::format("Start the host {}, or run coxctl doctor there.", node);
+    }
+
     void check_readiness() const {
         Groups by_evidence;
         for (const std::string& node : kubelets.not_ready) {
@@ -83,10 +92,7 @@ struct NodeChecks : Checks {
                 fmt::format("{} of {} {} not ready, such as {}: {}", nodes.size(),
                             base::counted(all, "Node"), nodes.size() == 1 ? "is" : "are",
                             nodes.front(), evidence),
-                kubelets.ports.contains(nodes.front())
-                    ? fmt::format("Run coxctl doctor on {}. If that host is off, start it.",
-                                  nodes.front())
-                    : describe(nodes.front()));
+                cure_for_unready(nodes.front()));
         }
     }
 

@@ -24,7 +24,7 @@ std::string find_port_conflict(const MasterHost& host) {
             can_listen(listen_address(own.host), own.port))
             continue;
         std::vector<std::string> names;
-        for (const PortHolder& holder : holders_of_port(own.port))
+        for (const PortHolder& holder : holders_of_port(own.port, own.host))
             names.push_back(holder.text());
         if (!names.empty())
             return fmt::format("its port {} is used by {}", own.port, fmt::join(names, ", "));
@@ -58,7 +58,7 @@ void drop_proxies(const std::string& vip, Groups* claims) {
 
 OwnServer inspect_own_server(const MasterHost& host, bool is_quick) {
     OwnServer out{.name = host.name(), .runs = host.runs(), .disk = disk_report(host.data_dir())};
-    const auto holders = holders_of_port(endpoint_at(host.client_url()).port);
+    const auto holders = holders_of_port(endpoint_at(host.client_url()).port, host.address());
     if (out.runs)
         for (const PortHolder& holder : holders)
             if (out.trouble.empty()) out.trouble = process_trouble(holder.pid);

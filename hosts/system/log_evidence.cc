@@ -26,7 +26,8 @@ Severity severity_of(std::string_view line) {
     const char level = has_klog_header(line) ? line.front() : ' ';
     if (level == 'F' || has("level=fatal") || has("[FATAL]") || has("\"command failed\"") ||
         line.starts_with("panic: ") || line.starts_with("fatal error: ") ||
-        line.starts_with("Error: ") || line.starts_with("containerd: "))
+        line.starts_with("Error: ") || line.starts_with("containerd: ") ||
+        (line.starts_with("[ALERT]") && !has("exit-on-failure")))
         return Severity::kFatal;
     return level == 'E' || has("level=error") || has("[ERROR]") ? Severity::kError
                                                                 : Severity::kOther;
@@ -77,6 +78,13 @@ std::string exit_line(std::string_view output) {
     for (const Severity least : {Severity::kFatal, Severity::kError})
         if (std::string line = last_of(lines, least); !line.empty()) return line;
     return last_of(lines, Severity::kOther);
+}
+
+std::string last_line_with(std::string_view log, std::string_view words) {
+    const std::size_t at = log.rfind(words);
+    if (at == log.npos) return "";
+    const std::size_t begin = log.rfind('\n', at) + 1;
+    return message_of(log.substr(begin, log.find('\n', at) - begin));
 }
 
 std::string read_tail(const std::string& path, std::uintmax_t from) {

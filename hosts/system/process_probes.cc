@@ -10,6 +10,7 @@
 
 #include "base/ascii.h"
 #include "base/file.h"
+#include "hosts/system/own_address.h"
 #include "hosts/system/remove_tree.h"
 #include "hosts/system/text.h"
 
@@ -17,8 +18,20 @@ namespace tools {
 
 namespace {
 
+// `local` is as in /proc/net/tcp: 32-bit words in the host's byte order, and the port.
+bool covers_address(const std::string& local, const std::string& host) {
+    const std::string ip = is_everywhere(host) ? "" : ip_bytes(host);
+    std::string words;
+    for (std::size_t at = 0; at < ip.size(); at += sizeof(std::uint32_t)) {
+        std::uint32_t word = 0;
+        std::memcpy(&word, ip.data() + at, sizeof word);
+        words += fmt::format("{:08X}", word);
+    }
+    return local.find_first_not_of('0') == local.find(':') || local.find(words + ":") != local.npos;
+}
+
 // As the links in /proc/PID/fd name them. See proc_net(5).
-std::set<std::string> sockets_listening_on(std::uint16_t port) {
+std::set<std::string> sockets_listening_on(std::uint16_t port, const std::string& host) {
     constexpr std::size_t kLocal = 1, kState = 3, kInode = 9;
     std::set<std::string> out;
     for (const std::string name : {"tcp", "tcp6", "udp", "udp6"}) {
@@ -27,6 +40,7 @@ std::set<std::string> sockets_listening_on(std::uint16_t port) {
             std::istringstream words(line);
             const std::vector<std::string> fields(std::istream_iterator<std::string>(words), {});
             if (fields.size() > kInode && fields[kLocal].ends_with(fmt::format(":{:04X}", port)) &&
+                covers_address(fields[kLocal], host) &&
                 fields[kState] == (name.starts_with("tcp") ? "0A" : "07"))
                 out.insert("socket:[" + fields[kInode] + "]");
         }
@@ -49,8 +63,8 @@ std::string PortHolder::text() const {
     return fmt::format("{} (pid {})", printable_ascii(name), pid);
 }
 
-std::vector<PortHolder> holders_of_port(std::uint16_t port) {
-    const std::set<std::string> sockets = sockets_listening_on(port);
+std::vector<PortHolder> holders_of_port(std::uint16_t port, const std::string& host) {
+    const std::set<std::string> sockets = sockets_listening_on(port, host);
     std::vector<PortHolder> out;
     if (sockets.empty()) return out;
     const auto is_wanted = [&](const std::filesystem::path& descriptor) {
@@ -69,10 +83,11 @@ std::string with_port_holders(std::string error) {
     long port = 0;
     while (port <= 0 && at != error.npos && at > 0 && (at = error.rfind(':', at - 1)) != error.npos)
         port = std::strtol(error.c_str() + at + 1, nullptr, 10);
+    if (port <= 0 || port > UINT16_MAX) return error;
+    const std::size_t begin = error.find_last_of(" \"", at) + 1;
     std::vector<std::string> names;
-    if (port > 0 && port <= UINT16_MAX)
-        for (const PortHolder& holder : holders_of_port(std::uint16_t(port)))
-            names.push_back(holder.text());
+    for (const auto& holder : holders_of_port(std::uint16_t(port), error.substr(begin, at - begin)))
+        names.push_back(holder.text());
     if (names.empty()) return error;
     return fmt::format("{}; port {} is used by {}", error, port, fmt::join(names, ", "));
 }

@@ -15,8 +15,9 @@ struct PortHolder {
     std::string text() const;  // such as "nginx (pid 7)"
 };
 
-// The processes that listen on this TCP or UDP port, at any address.
-std::vector<PortHolder> holders_of_port(std::uint16_t port);
+// The processes that listen on this TCP or UDP port. If `host` is an IP address, they listen at
+// that address or at all addresses.
+std::vector<PortHolder> holders_of_port(std::uint16_t port, const std::string& host);
 
 // If `error` says that an address is in use, it gets the names of those who use that port.
 std::string with_port_holders(std::string error);

@@ -9,6 +9,7 @@
 #include "hosts/system/log_evidence.h"
 #include "hosts/system/network_probes.h"
 #include "hosts/system/process_probes.h"
+#include "hosts/worker/runtime.h"
 #include "net/call_failure.h"
 
 namespace tools {
@@ -88,6 +89,19 @@ base::Error explain_loss(const HostFacts& host, const LostPackets& lost) {
     return base::unavailable(
         fmt::format("{}; these rules of its firewall drop packets: {}. Allow {}, if one applies.",
                     problem, rules, lost.traffic));
+}
+
+base::Status check_runtime(const WorkerConfig& config) {
+    base::Status probed = probe_runtime(config.runtime());
+    if (probed || !config.runtime_socket.empty()) return probed;
+    const std::string log = worker_file("containerd/log");
+    std::string problem = as_clause(probed.error().message);
+    // containerd keeps running without the plugins that fail, and only warns.
+    if (probed.error().code == base::Code::kUnimplemented)
+        if (const auto line = last_line_with(read_tail(log), "failed to load plugin");
+            !line.empty())
+            problem += "; containerd has logged: " + line;
+    return base::unavailable(fmt::format("Pods cannot start on {}. Read {}.", problem, log));
 }
 
 base::Status check_programs(const WorkerView& view) {

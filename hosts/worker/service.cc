@@ -189,7 +189,7 @@ class WorkerService : private Steps {
             run(plan_containerd(view_));
             step("socket", 30s, link_default_runtime);
         }
-        if (!step("runtime", 10s, [this] { return probe_runtime(view_.config.runtime()); })) return;
+        if (!step("runtime", 10s, [this] { return check_runtime(view_.config); })) return;
         step("images", 5s, [this] { return images_.import_missing(view_); });
         // After an upgrade that came too early, the previous kubelet keeps running.
         if (step("version", 0s, [this] { return check_kubelet(view_.host, view_.cluster); }) &&

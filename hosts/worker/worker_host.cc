@@ -16,7 +16,9 @@
 #include "hosts/node/member_roles.h"
 #include "hosts/node/systemd_unit.h"
 #include "hosts/system/described_json.h"
+#include "hosts/system/log_evidence.h"
 #include "hosts/system/own_address.h"
+#include "hosts/system/process_probes.h"
 #include "hosts/system/progress.h"
 #include "hosts/system/remove_tree.h"
 #include "hosts/system/retry.h"
@@ -38,6 +40,25 @@ constexpr base::Millis kWorkerPatience{180'000};
 // Without systemd.
 Daemon worker_daemon() {
     return {"coxctl worker", kWorkerState};
+}
+
+// 0 if the service does not run.
+int service_pid() {
+    if (!has_systemd()) return worker_daemon().pid();
+    const auto pid = run_tool({"systemctl", "show", "--property=MainPID", "--value", kWorkerUnit});
+    return int(std::strtol(pid.value_or("").c_str(), nullptr, 10));
+}
+
+// The error with which the service's log ends, or "".
+std::string service_error() {
+    constexpr std::string_view kPrefix = "coxctl: ";
+    const auto lines =
+        lines_of(has_systemd() ? run_tool({"journalctl", "--quiet", "--lines=1", "--output=cat",
+                                           std::string("_SYSTEMD_UNIT=") + kWorkerUnit})
+                                     .value_or("")
+                               : worker_daemon().log_tail());
+    if (lines.empty() || !lines.back().starts_with(kPrefix)) return "";
+    return as_clause(with_port_holders(lines.back().substr(kPrefix.size())));
 }
 
 base::Status complete_config(WorkerConfig* config) {
@@ -235,9 +256,14 @@ bool has_worker(const std::string& host_directory) {
 }
 
 std::vector<std::string> worker_problems() {
-    if (has_systemd() ? !run_tool({"systemctl", "is-active", kWorkerUnit})
-                      : worker_daemon().pid() == 0)
-        return {"The worker's service is not running. Run coxctl start."};
+    const int pid = service_pid();
+    if (const std::string error = pid == 0 ? service_error() : ""; !error.empty())
+        return {"The worker's service has exited: " + error +
+                ". Correct that, and run coxctl start."};
+    if (pid == 0) return {"The worker's service is not running. Run coxctl start."};
+    if (const std::string trouble = process_trouble(pid); !trouble.empty())
+        return {fmt::format("The worker's service {}. Run kill -KILL {}, and coxctl start.",
+                            trouble, pid)};
     const auto status = base::read_file(kWorkerStatus);
     return lines_of(status ? *status : "It has no status: " + status.error().message);
 }
@@ -254,9 +280,13 @@ base::Status start_worker() {
     } else if (worker_daemon().pid() == 0) {
         TRY_VOID(worker_daemon().start({coxctl, "worker"}));
     }
-    if (retry_for(kWorkerPatience,
-                  [] { return base::read_file(kWorkerStatus).value_or("?").empty(); }))
-        return {};
+    const auto is_ready = [] { return base::read_file(kWorkerStatus).value_or("?").empty(); };
+    // Only systemd starts a service again that has exited.
+    const auto has_exited = [] { return !has_systemd() && service_pid() == 0; };
+    retry_for(kWorkerPatience, [&] { return is_ready() || has_exited(); });
+    if (is_ready()) return {};
+    if (has_exited())
+        return base::unavailable(fmt::format("{}", fmt::join(worker_problems(), " ")));
     return base::unavailable(
         fmt::format("the worker is not ready. It keeps trying until coxctl leave:\n  {}",
                     fmt::join(worker_problems(), "\n  ")));

@@ -107,7 +107,7 @@ base::Status check_roles(ConfigReader& reader, const std::string& data, bool ins
 }  // namespace
 
 base::Status check_server_config(const std::string& file, const std::string& data, bool inspects) {
-    base::set_log_level(base::LogLevel::kWarn);
+    base::set_log_level(inspects ? base::LogLevel::kError : base::LogLevel::kWarn);
     ConfigReader reader(subcommand::kServer, "server");
     TRY_VOID(reader.add_config_file(file));
     TRY_VOID(reader.finish());

@@ -4,12 +4,14 @@
 import shutil
 
 from conformance.nodes.node_host import STATE, NodeHost, join_line
-from harness import COXCTL, contains, equal, main
+from harness import COXCTL, contains, equal, eventually, main
 from harness.namespaces import DISKS, NETWORK, isolate
 
 isolate()
 first, second, spare = (NodeHost(f"n{i}", 10 + i).install() for i in (1, 2, 3))
 VIP = f"{NETWORK}.9"
+for host in first, spare:
+    host.sh("mkdir /var/lib/haproxy")
 
 
 def names(text: str, *but_not: str, here: NodeHost = first) -> None:
@@ -74,8 +76,13 @@ def a_node_that_is_not_ready_keeps_the_error_of_its_runtime() -> None:
     first.await_doctor()
 
 
-def dns_outlives_a_stop() -> None:
+def dns_outlives_a_stop_and_a_service_that_exits_says_why() -> None:
     second.coxctl("stop")
+    squatter = second.start("busybox", "httpd", "-f", "-p", "127.0.0.1:6447")
+    eventually("it listens", lambda: ":6447" in second.run("ss", "-ltn"))
+    contains(second.coxctl("start", check=False)[1], "port 6447 is used by busybox")
+    second.sh("kill $(ss -ltnp | sed -n '/:6447 /s/.*pid=\\([0-9]*\\).*/\\1/p')")
+    squatter.wait()
     contains(second.run("busybox", "nslookup", "-type=a", "web.default.svc.cluster.local", "10.96.0.10"), "Name:")
     second.coxctl("start")
 
@@ -129,7 +136,7 @@ main(
         dropped_packets_are_told_apart,
         leaked_addresses_are_named_and_released,
         a_node_that_is_not_ready_keeps_the_error_of_its_runtime,
-        dns_outlives_a_stop,
+        dns_outlives_a_stop_and_a_service_that_exits_says_why,
         a_copy_of_a_worker_leaves_the_node_alone,
         a_drained_and_deleted_node_returns_only_cordoned,
         a_restore_keeps_its_worker_and_the_others_find_it_through_the_vip,
