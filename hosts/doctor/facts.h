@@ -121,6 +121,7 @@ struct Kubelets {
     Groups by_version;
     std::vector<std::string> ready;
     std::vector<std::string> not_ready;
+    TextByName ready_since;    // as RFC 3339
     TextByName reasons;        // of those that are not ready, unless the kubelet is silent
     Groups conditions;         // the others that are faults, each with its message
     std::size_t cordoned = 0;  // of the ready ones

@@ -43,6 +43,8 @@ void add_conditions_of(const json::value& node, const std::string& name, Kubelet
         const std::string message = as_clause(string_at(condition, "/message"));
         if (type == "Ready") {
             (status == "True" ? out->ready : out->not_ready).push_back(name);
+            if (status == "True")
+                out->ready_since[name] = string_at(condition, "/lastTransitionTime");
             if (status == "False") out->reasons[name] = message;
         } else if (status == "True" &&
                    (type.ends_with("Pressure") || type == "NetworkUnavailable")) {
@@ -162,8 +164,10 @@ TextByName ApiProber::kubelet_errors(const std::vector<std::string>& nodes) cons
 
 base::Result<std::vector<NodeEvent>> ApiProber::node_events(const Kubelets& kubelets) const {
     const std::string recent = fmt::format("{:%FT%TZ}", fmt::gmtime(std::time(nullptr) - 300));
-    std::set<std::string> nodes(kubelets.ready.begin(), kubelets.ready.end());
-    nodes.insert(kubelets.not_ready.begin(), kubelets.not_ready.end());
+    // A Node that has become ready has overcome its earlier faults.
+    TextByName nodes = kubelets.ready_since;
+    for (const std::string& name : kubelets.not_ready)
+        nodes[name] = "";
     std::vector<NodeEvent> out;
     if (nodes.empty()) return out;
     for (const char* reason : kSandboxReasons)
@@ -172,8 +176,8 @@ base::Result<std::vector<NodeEvent>> ApiProber::node_events(const Kubelets& kube
     std::set<std::pair<std::string, std::string>> seen;
     for (const json::value& event : events)
         if (const NodeEvent one = event_on(string_at(event, "/involvedObject/name"), event);
-            one.time >= recent && nodes.contains(one.node) && seen.size() < kMaxEvents &&
-            std::ranges::count(kStartNotices, one.reason) == 0 &&
+            nodes.contains(one.node) && one.time >= std::max(recent, nodes[one.node]) &&
+            seen.size() < kMaxEvents && std::ranges::count(kStartNotices, one.reason) == 0 &&
             seen.emplace(one.node, one.reason).second)
             out.push_back(one);
     return out;

@@ -101,7 +101,8 @@ base::Status check_runtime(const WorkerConfig& config) {
         if (const auto line = last_line_with(read_tail(log), "failed to load plugin");
             !line.empty())
             problem += "; containerd has logged: " + line;
-    return base::unavailable(fmt::format("Pods cannot start on {}. Read {}.", problem, log));
+    return base::Error(probed.error().code,
+                       fmt::format("Pods cannot start on {}. Read {}.", problem, log));
 }
 
 base::Status check_programs(const WorkerView& view) {

@@ -22,7 +22,8 @@ struct LostPackets {
 // With the host's route to them, and the rules that may drop them.
 base::Error explain_loss(const HostFacts& host, const LostPackets& lost);
 
-// As probe_runtime(), with the reason that the worker's own containerd has logged.
+// As probe_runtime(), with the reason that the worker's own containerd has logged. Unimplemented
+// if it runs without its CRI plugin.
 base::Status check_runtime(const WorkerConfig& config);
 // Whether the programs that each new pod needs exist, and runc runs.
 base::Status check_programs(const WorkerView& view);

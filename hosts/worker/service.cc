@@ -182,6 +182,18 @@ class WorkerService : private Steps {
         return supervisor_.stop("flanneld");
     }
 
+    // Returns whether it serves. containerd loads its plugins only when it starts.
+    bool keep_runtime() {
+        const bool serves = step("runtime", 10s, [this] {
+            base::Status checked = check_runtime(view_.config);
+            lacks_cri_ = !checked && checked.error().code == base::Code::kUnimplemented;
+            return checked;
+        });
+        if (lacks_cri_ && view_.config.runtime_socket.empty())
+            repair("runtime", 10s, [this] { return supervisor_.repair("containerd"); });
+        return serves;
+    }
+
     void run_kubelet() {
         if (view_.config.runtime_socket.empty()) {
             step("registries", 30s,
@@ -189,7 +201,7 @@ class WorkerService : private Steps {
             run(plan_containerd(view_));
             step("socket", 30s, link_default_runtime);
         }
-        if (!step("runtime", 10s, [this] { return check_runtime(view_.config); })) return;
+        if (!keep_runtime()) return;
         step("images", 5s, [this] { return images_.import_missing(view_); });
         // After an upgrade that came too early, the previous kubelet keeps running.
         if (step("version", 0s, [this] { return check_kubelet(view_.host, view_.cluster); }) &&
@@ -331,7 +343,7 @@ class WorkerService : private Steps {
     std::string node_path() const { return "/api/v1/nodes/" + view_.config.name; }
 
     base::Status annotate(const json::object& annotations) {
-        if (annotations.empty()) return {};
+        if (annotations.empty() || lacks_node_) return {};
         const json::object patch{{"metadata", json::object{{"annotations", annotations}}}};
         TRY(node_, node_api().call("PATCH", node_path(), patch));
         return {};
@@ -388,6 +400,7 @@ class WorkerService : private Steps {
     std::unique_ptr<FilterWatch> filter_ = FilterWatch::start();
     std::unique_ptr<PodProbe> probe_;
     int mtu_ = 0;  // of the host's interface
+    bool lacks_cri_ = false;
     bool lacks_node_ = false;
     bool lacks_routes_ = false;  // those of flannel
     bool has_had_peer_ = false;
