@@ -26,7 +26,7 @@ raft_transport_dep = declare_dependency(link_with: raft_transport_lib, dependenc
 
 if is_installed
   install_headers(
-    'core/config.h', 'core/core.h', 'core/log.h', 'core/message.h', 'core/progress.h', 'core/timeouts.h', 'core/types.h',
+    'core/commits.h', 'core/config.h', 'core/core.h', 'core/lease.h', 'core/log.h', 'core/message.h', 'core/progress.h', 'core/repair.h', 'core/timeouts.h', 'core/types.h',
     'transport/peers.h', 'transport/tcp_peers.h',
     'wal/disk.h', 'wal/posix_disk.h', 'wal/record.h', 'wal/vote_file.h', 'wal/wal.h',
     preserve_path: true, subdir: 'coxswain/raft')

@@ -5,9 +5,12 @@
 // - Members that have committed different entries are rivals, and ignore each other. A member gives
 //   up its data only once a rival has proven that it leads a quorum without it.
 
+#include "raft/core/commits.h"
+
 #include <algorithm>
 #include <utility>
 
+#include "base/check.h"
 #include "base/planted.h"
 #include "raft/core/core.h"
 
@@ -26,8 +29,33 @@ bool ignores_commits() {
 
 }  // namespace
 
+bool contradicts_commits(const Log& log, const Message& m) {
+    const Position own = log.committed();
+    if (m.committed.index <= own.index) return !log.contains(m.committed);
+    const bool spans_own = m.protocol > 0 && m.committed_from <= own.index;
+    return spans_own ? m.committed.term != own.term : m.committed.term < own.term;
+}
+
+void OthersCommits::set_rival(NodeId member, bool is_rival) {
+    if (is_rival)
+        rivals_.insert(member);
+    else
+        rivals_.erase(member);
+}
+
+bool OthersCommits::hear(NodeId member, Position position) {
+    CHECK(!is_rival(member));
+    if (!is_before(latest_, position)) return false;
+    latest_ = position;
+    return true;
+}
+
+Position OthersCommits::heard_beyond(Position own) const {
+    return is_before(own, latest_) ? latest_ : Position();
+}
+
 Position Core::heard() const {
-    return is_before(log_.committed(), committed_elsewhere_) ? committed_elsewhere_ : Position();
+    return others_commits_.heard_beyond(log_.committed());
 }
 
 bool Core::lacks_commits(Position last) const {
@@ -39,27 +67,18 @@ bool Core::counts(const Message& response) const {
            ignores_commits();
 }
 
-bool Core::contradicts(const Message& m) const {
-    const Position own = log_.committed();
-    if (m.committed.index <= own.index) return !log_.contains(m.committed);
-    const bool spans_own = m.protocol > 0 && m.committed_from <= own.index;
-    return spans_own ? m.committed.term != own.term : m.committed.term < own.term;
-}
-
 bool Core::compare_commits(const Message& m) {
     if (ignores_commits()) return true;
-    const bool differs = contradicts(m);
+    const bool differs = contradicts_commits(log_, m);
     // Such a leader cannot be challenged, so handle_append() decides by its entries.
     if (differs && m.protocol == 0 && is_from_leader(m.type)) return true;
-    if (differs && config().find(m.from) != nullptr) rivals_.insert(m.from);
-    if (!differs) rivals_.erase(m.from);
+    if (!differs || config().find(m.from) != nullptr) others_commits_.set_rival(m.from, differs);
     // Often only the member that has committed more can tell. A new log contradicts nothing.
     if (differs || (m.rival && log_.commit() > Index(1))) {
         answer_rival(m);
         return false;
     }
-    if (has_other_origin(m) || !is_before(committed_elsewhere_, m.committed)) return true;
-    committed_elsewhere_ = m.committed;
+    if (has_other_origin(m) || !others_commits_.hear(m.from, m.committed)) return true;
     if (m.committed.term > hard_.term || (is_leader() && !log_.contains(heard())))
         become_follower(std::max(m.committed.term, hard_.term), kNobody);
     return true;
@@ -68,7 +87,7 @@ bool Core::compare_commits(const Message& m) {
 // Neither takes the other's term, so the member that is wrong does not disturb the others.
 void Core::answer_rival(const Message& m) {
     ++counters_.rival;
-    committed_elsewhere_ = {};  // it may be the rival's
+    others_commits_.forget_heard();  // it may be the rival's
     const auto answer = [&](MessageType type) {
         Message out = make(type, m.from);
         out.reject = type == MessageType::kPreVoteResponse;
@@ -78,8 +97,7 @@ void Core::answer_rival(const Message& m) {
     if (m.type == MessageType::kPreVote) answer(MessageType::kPreVoteResponse);
     // It may be of another cluster, whose log began before there were origins.
     const bool is_ours = m.has_run || (origin_ > kUnnamedOrigin && m.origin == origin_);
-    // Once in a tick, because each read makes the leader send another heartbeat.
-    if (m.type == MessageType::kHeartbeat && is_ours && !std::exchange(has_challenged_, true))
+    if (m.type == MessageType::kHeartbeat && is_ours && others_commits_.take_challenge())
         answer(MessageType::kReadIndex);
 
     if (m.context != kChallenge) return;

@@ -21,6 +21,7 @@ Core::Core(CoreOptions options, Recovered recovered, EntrySource& source)
       timeouts_(options.election_ticks),
       log_(std::move(recovered.log), source),
       hard_(recovered.hard),
+      repair_(recovered.damaged_in),
       written_hard_(recovered.hard),
       emitted_(recovered.applied),
       applied_(recovered.applied) {
@@ -30,14 +31,13 @@ Core::Core(CoreOptions options, Recovered recovered, EntrySource& source)
     log_.commit_to(std::max(std::min(recovered.commit, log_.last_index()), recovered.applied));
     if (hard_.term < log_.last_term()) set_vote(log_.last_term(), kNobody);
     recover_origin(recovered.origin);
-    damaged_in_ = recovered.damaged_in;
     CHECK(!leases() || options_.promise_ms >= options_.lease_ms);
     if (base::planted(base::PlantedBug::kPromiseForgotten)) hard_.promise_ms = 0;
     if (leases()) hard_.promise_ms = std::max(hard_.promise_ms, options_.promise_ms);
     const bool is_alone = config().voters() == 1 && config().is_voter(options_.id);
     // A leader that is removing itself relies on the promise until that is committed.
     const bool owes_nobody = is_alone && log_.config_index() <= log_.commit();
-    if (hard_.promise_ms == 0 || hard_.term <= Term(1) || owes_nobody) inherited_until_ms_ = 0;
+    if (hard_.promise_ms == 0 || hard_.term <= Term(1) || owes_nobody) promises_.inherit_none();
     told_ = {role_, leader_, hard_.term};
     // The first wait is short: at the start of a cluster nobody leads, and in a running one the
     // pre-vote keeps this from disturbing anyone.
@@ -59,7 +59,7 @@ Message Core::make(MessageType type, NodeId to) const {
     m.committed = log_.committed();
     m.committed_from = log_.first_of_term(log_.commit());
     m.heard = heard();
-    m.rival = rivals_.contains(to);
+    m.rival = others_commits_.is_rival(to);
     if (repairing()) m.repair = repair_name();
     m.protocol = kProtocol;
     return m;
@@ -82,7 +82,7 @@ void Core::set_vote(Term term, NodeId vote) {
 
 void Core::tick() {
     ++now_;
-    has_challenged_ = false;
+    others_commits_.tick();
     if (role_ == Role::kLeader) {
         tick_leader();
     } else {
@@ -250,8 +250,8 @@ bool Core::is_writing_vote() const {
 bool Core::has_effects() const {
     return !messages_.empty() || !held_.empty() || !entries_.empty() || install_ ||
            hard_ != written_hard_ || !ready_reads_.empty() || !rejected_.empty() ||
-           !snapshots_.empty() || config_changed_ || emitted_ < apply_limit() || damaged_ ||
-           repaired_ || diverged_ || told_ != Effects::Status{role_, leader_, hard_.term};
+           !snapshots_.empty() || config_changed_ || emitted_ < apply_limit() ||
+           repair_.has_news() || diverged_ || told_ != Effects::Status{role_, leader_, hard_.term};
 }
 
 Effects Core::take() {
@@ -259,8 +259,8 @@ Effects Core::take() {
     const Effects::Status status{role_, leader_, hard_.term};
     if (status != told_) out.status = told_ = status;
     out.config_changed = std::exchange(config_changed_, false);
-    if (std::exchange(damaged_, false)) out.damaged_in = damaged_in_;
-    out.repaired = std::exchange(repaired_, false);
+    out.damaged_in = repair_.take_beginning();
+    out.repaired = repair_.take_end();
     out.diverged = std::exchange(diverged_, false);
     if (std::exchange(stored_origin_, origin_) != origin_) out.origin = origin_;
     out.reads = std::exchange(ready_reads_, {});

@@ -24,10 +24,13 @@
 #include <vector>
 
 #include "base/random.h"
+#include "raft/core/commits.h"
 #include "raft/core/config.h"
+#include "raft/core/lease.h"
 #include "raft/core/log.h"
 #include "raft/core/message.h"
 #include "raft/core/progress.h"
+#include "raft/core/repair.h"
 #include "raft/core/timeouts.h"
 #include "raft/core/types.h"
 
@@ -220,7 +223,7 @@ class Core {
     NodeId transferee() const { return lead_.transferee; }
     // The member has lost entries or votes, and counts in no quorum until the others have repaired
     // it (raft/core/repair.cc).
-    bool repairing() const { return damaged_in_.has_value(); }
+    bool repairing() const { return repair_.damaged_in().has_value(); }
     // A log that ends at `last` lacks an entry that some member has called committed since this
     // one started. It gets no vote here. It could win only with the help of a rolled-back disk.
     bool lacks_commits(Position last) const;
@@ -285,9 +288,7 @@ class Core {
         std::deque<PendingRead> reads;        // ascending sequence
         std::uint64_t read_sequence = 0;
         bool read_round_wanted = false;
-        std::deque<std::pair<std::uint64_t, std::uint64_t>> rounds;  // sequence, when it was sent
-        std::uint64_t lease_until_ms = 0;  // a quorum has promised that much
-        bool lease_void = false;  // for the rest of the term: somebody was told to campaign
+        LeaderLease lease;
 
         NodeId transferee;
         std::uint32_t transfer_elapsed = 0;
@@ -371,17 +372,14 @@ class Core {
 
     // lease.cc
     bool leases() const { return options_.lease_ms > 0; }
-    bool promised() const;
     bool holds_lease() const;
     void promise(Message* heartbeat_response);
-    void round_sent();
     void note_promise(Progress& p, const Message& m);
     void renew_lease();
 
     // commits.cc
     Position heard() const;
     bool counts(const Message& response) const;
-    bool contradicts(const Message& m) const;
     // False: the message is from a rival, and is dealt with.
     bool compare_commits(const Message& m);
     void answer_rival(const Message& m);
@@ -445,22 +443,14 @@ class Core {
     NodeId leader_;
     Counters counters_;
     std::uint64_t now_ = 0;  // ticks
-    std::uint64_t clock_ms_ = 0;
-    std::uint64_t promised_until_ms_ = 0;
-    // When the promises from before this start end. Unknown until the clock is first told.
-    std::optional<std::uint64_t> inherited_until_ms_;
+    Promises promises_;
+    Repair repair_;
+    OthersCommits others_commits_;
 
     // Elections.
     std::uint32_t election_elapsed_ = 0;
     std::uint32_t election_timeout_ = 0;
-    std::optional<Term> damaged_in_;
-    std::optional<Index> repaired_at_;  // the repair ends with this entry
-    bool damaged_ = false;      // just now
-    bool repaired_ = false;     // likewise
     bool leader_lost_ = false;  // its connection broke: its lease no longer counts
-    Position committed_elsewhere_;
-    std::set<NodeId> rivals_;  // members that have committed other entries
-    bool has_challenged_ = false;  // one of them, in this tick
     std::uint64_t awaits_leader_until_ = 0;  // a tick, soon after its vote for another was durable
     std::map<NodeId, bool> pre_votes_;
     // For this member in this term. They count until the term has a leader, however late they come.

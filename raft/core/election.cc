@@ -40,7 +40,7 @@ void Core::tick_follower() {
     if (leader_ == kNobody && is_writing_vote() &&
         !base::planted(base::PlantedBug::kElectionStartsOver))
         return;
-    if (++election_elapsed_ < election_timeout_ || promised()) return;
+    if (++election_elapsed_ < election_timeout_ || promises_.bind()) return;
     if (!may_campaign()) {
         role_ = Role::kFollower;
         leader_ = kNobody;
@@ -143,7 +143,7 @@ void Core::request_votes(MessageType type, Term term, bool force) {
 }
 
 void Core::campaign(bool pre_vote, bool force) {
-    if (!may_campaign() || (promised() && !force)) return;
+    if (!may_campaign() || (promises_.bind() && !force)) return;
     ++counters_.campaigns;
     if (!pre_vote) return become_candidate(force);
     if (role_ != Role::kPreCandidate) pre_votes_ = {{options_.id, true}};
@@ -205,7 +205,7 @@ bool Core::handle_terms(Message& m) {
     if (rejects_in_same_round(m)) return false;
     if (m.term > hard_.term) {
         const bool asks_vote = m.type == MessageType::kPreVote || m.type == MessageType::kVote;
-        if (asks_vote && !m.force && (heard_from_leader() || promised())) {
+        if (asks_vote && !m.force && (heard_from_leader() || promises_.bind())) {
             if (m.type == MessageType::kPreVote) {
                 Message no = make(MessageType::kPreVoteResponse, m.from);
                 no.reject = true;
@@ -264,7 +264,7 @@ void Core::handle_vote_request(const Message& m) {
     const Position last{m.index, m.log_term};
     const bool is_up_to_date =
         log_.contains(heard()) ? log_.is_up_to_date(last) : !lacks_commits(last);
-    bool grant = free_vote && !repairing() && (m.force || !promised()) &&
+    bool grant = free_vote && !repairing() && (m.force || !promises_.bind()) &&
                  (is_up_to_date || base::planted(base::PlantedBug::kVoteForOldLog));
     // The election that this vote is for is still open.
     if (pre && hard_.vote != kNobody && (is_writing_vote() || now_ < awaits_leader_until_))

@@ -12,8 +12,11 @@
 // leader that has called one up has no lease for the rest of its term. Members that do not make
 // promises are not counted, so a group may change its settings member by member.
 
+#include "raft/core/lease.h"
+
 #include <algorithm>
 
+#include "base/check.h"
 #include "base/planted.h"
 #include "raft/core/core.h"
 
@@ -23,47 +26,61 @@ namespace {
 constexpr std::size_t kMaxRoundsKept = 64;
 }  // namespace
 
-void Core::set_clock(std::uint64_t ms) {
-    clock_ms_ = std::max(clock_ms_, ms);
-    if (!inherited_until_ms_) inherited_until_ms_ = clock_ms_ + hard_.promise_ms;
-    if (clock_ms_ >= *inherited_until_ms_) hard_.promise_ms = leases() ? options_.promise_ms : 0;
+void Promises::inherit_none() {
+    CHECK(!inherited_until_ms_, "the inherited promises are already known");
+    inherited_until_ms_ = 0;
 }
 
-bool Core::promised() const {
-    return !inherited_until_ms_ || clock_ms_ < std::max(*inherited_until_ms_, promised_until_ms_);
+void Promises::set_clock(std::uint64_t ms, std::uint64_t stored_ms) {
+    now_ms_ = std::max(now_ms_, ms);
+    if (!inherited_until_ms_) inherited_until_ms_ = now_ms_ + stored_ms;
+}
+
+void Promises::give(std::uint64_t length_ms) {
+    until_ms_ = std::max(until_ms_, now_ms_ + length_ms);
+}
+
+void LeaderLease::note_round(std::uint64_t sequence, std::uint64_t now_ms) {
+    CHECK(rounds_.empty() ||
+          (sequence == rounds_.back().first + 1 && now_ms >= rounds_.back().second));
+    rounds_.emplace_back(sequence, now_ms);
+    if (rounds_.size() > kMaxRoundsKept) rounds_.pop_front();
+}
+
+std::optional<std::uint64_t> LeaderLease::sent_ms(std::uint64_t sequence) const {
+    if (rounds_.empty() || sequence < rounds_.front().first) return std::nullopt;
+    CHECK(sequence <= rounds_.back().first, "the round {} has not been sent", sequence);
+    return rounds_[sequence - rounds_.front().first].second;
+}
+
+void Core::set_clock(std::uint64_t ms) {
+    promises_.set_clock(ms, hard_.promise_ms);
+    if (!promises_.has_inherited()) hard_.promise_ms = leases() ? options_.promise_ms : 0;
 }
 
 bool Core::holds_lease() const {
-    return leases() && !lead_.lease_void && clock_ms_ < lead_.lease_until_ms &&
-           log_.commit() >= lead_.term_start;
+    return leases() && lead_.lease.holds(promises_.now_ms()) && log_.commit() >= lead_.term_start;
 }
 
 void Core::promise(Message* heartbeat_response) {
     if (!leases()) return;
     heartbeat_response->lease_ms = options_.lease_ms;
-    promised_until_ms_ = std::max(promised_until_ms_, clock_ms_ + options_.promise_ms);
-}
-
-// The round lead_.read_sequence goes out now.
-void Core::round_sent() {
-    if (!leases()) return;
-    lead_.rounds.emplace_back(lead_.read_sequence, clock_ms_);
-    if (lead_.rounds.size() > kMaxRoundsKept) lead_.rounds.pop_front();
+    promises_.give(options_.promise_ms);
 }
 
 void Core::note_promise(Progress& p, const Message& m) {
-    if (m.lease_ms == 0 || lead_.rounds.empty() || m.context < lead_.rounds.front().first) return;
-    const std::uint64_t sent_ms = lead_.rounds.at(m.context - lead_.rounds.front().first).second;
+    const auto sent_ms = lead_.lease.sent_ms(m.context);
+    if (m.lease_ms == 0 || !sent_ms) return;
     const bool assumes = base::planted(base::PlantedBug::kLeaseByOwnSetting);
     p.lease_until_ms =
-        std::max(p.lease_until_ms, sent_ms + (assumes ? options_.lease_ms : m.lease_ms));
+        std::max(p.lease_until_ms, *sent_ms + (assumes ? options_.lease_ms : m.lease_ms));
     renew_lease();
 }
 
 void Core::renew_lease() {
-    lead_.lease_until_ms = quorum_value([this](NodeId id, const Progress& p) {
+    lead_.lease.set_end(quorum_value([this](NodeId id, const Progress& p) {
         return id == options_.id ? UINT64_MAX : p.lease_until_ms;
-    });
+    }));
 }
 
 }  // namespace raft

@@ -240,7 +240,7 @@ Reject Core::start_transfer(NodeId target) {
     if (target == kNobody || !config().stays_voter(target)) return Reject::kMemberNotFound;
     if (lead_.transferee == target) return Reject::kNone;
     ++counters_.transfers;
-    lead_.lease_void = true;
+    lead_.lease.give_up();
     lead_.transferee = target;
     lead_.transfer_elapsed = 0;
     Progress& p = lead_.progress.at(target);

@@ -6,12 +6,33 @@
 //
 // After Alagappan et al., "Protocol-Aware Recovery for Consensus-Based Storage" (FAST 2018).
 
+#include "raft/core/repair.h"
+
 #include <algorithm>
 
+#include "base/check.h"
 #include "base/planted.h"
 #include "raft/core/core.h"
 
 namespace raft {
+
+void Repair::begin(Term term) {
+    damaged_in_ = term;
+    ends_at_.reset();
+    has_begun_ = true;
+}
+
+void Repair::confirm(Index index) {
+    CHECK(awaits_confirmation());
+    ends_at_ = index;
+}
+
+void Repair::end(Index stored) {
+    CHECK(damaged_in_ && may_end(stored));
+    damaged_in_.reset();
+    ends_at_.reset();
+    has_ended_ = true;
+}
 
 std::uint64_t Core::repair_name() const {
     return (options_.origin.value() + options_.seed + counters_.repairs) << 1U | 1U;
@@ -35,14 +56,12 @@ void Core::check_own_data(const Message& m) {
     // A leader of protocol 0 forgets what a member has acknowledged only with a new term.
     const bool needs_new_term = m.protocol == 0 && is_from_leader(m.type);
     if (repairing() ? needs_new_term && proves_loss(m) : is_emptied || proves_loss(m)) {
-        damaged_in_ = std::max(hard_.term, m.term);
-        damaged_ = true;
-        repaired_at_.reset();
+        repair_.begin(std::max(hard_.term, m.term));
         votes_.reset();
         become_follower(hard_.term, kNobody);
     }
-    if (repairing() && needs_new_term && std::max(hard_.term, m.term) <= *damaged_in_)
-        become_follower(*damaged_in_ + 1, kNobody);
+    if (repairing() && needs_new_term && std::max(hard_.term, m.term) <= *repair_.damaged_in())
+        become_follower(*repair_.damaged_in() + 1, kNobody);
 }
 
 void Core::note_repair(Progress& p, const Message& m) {
@@ -52,7 +71,7 @@ void Core::note_repair(Progress& p, const Message& m) {
     p.repair_index = log_.last_index();
     // It has forgotten its promises, too, and the responses that carry them may still arrive.
     p.lease_until_ms = 0;
-    lead_.rounds.clear();
+    lead_.lease.forget_rounds();
     renew_lease();
     broadcast_append();
 }
@@ -62,22 +81,21 @@ bool Core::counts(const Progress& p) const {
 }
 
 void Core::follow_repair(const Message& m) {
-    if (repairing() && !repaired_at_ && is_from_leader(m.type)) {
+    if (repair_.awaits_confirmation() && is_from_leader(m.type)) {
         const bool confirms =
             m.protocol > 0 && !base::planted(base::PlantedBug::kRepairUnconfirmed);
-        if (confirms && m.repair == repair_name()) repaired_at_ = m.committed.index;
-        if (!confirms && log_.committed().term == hard_.term) repaired_at_ = log_.commit();
+        if (confirms && m.repair == repair_name()) repair_.confirm(m.committed.index);
+        if (!confirms && log_.committed().term == hard_.term) repair_.confirm(log_.commit());
     }
     maybe_repaired();
 }
 
 void Core::maybe_repaired() {
-    if (!repaired_at_ || std::min(log_.stable(), log_.commit()) < *repaired_at_) return;
+    const Index stored = std::min(log_.stable(), log_.commit());
+    if (!repair_.may_end(stored)) return;
     // The log already stands where a snapshot ends that is not installed yet.
     if (install_ || std::ranges::any_of(writes_, &PendingWrite::install)) return;
-    damaged_in_.reset();
-    repaired_at_.reset();
-    repaired_ = true;
+    repair_.end(stored);
     ++counters_.repairs;
 }
 

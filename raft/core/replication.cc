@@ -153,7 +153,7 @@ Message Core::commit_message(MessageType type, NodeId to, Progress& p) {
 void Core::broadcast_heartbeat() {
     // Each heartbeat renews the lease, so each is a round of its own.
     if (std::exchange(lead_.read_round_wanted, false) || leases()) ++lead_.read_sequence;
-    round_sent();
+    if (leases()) lead_.lease.note_round(lead_.read_sequence, promises_.now_ms());
     for (auto& [id, p] : lead_.progress) {
         if (id == options_.id) continue;
         Message m = commit_message(MessageType::kHeartbeat, id, p);

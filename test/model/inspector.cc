@@ -80,8 +80,9 @@ std::unique_ptr<Core> Inspector::copy(const Core& core) {
 void Inspector::describe_leadership(const Core& core, Detail detail, std::string* out) {
     const auto& [progress, term_start, heartbeat_elapsed, quorum_elapsed, disk_elapsed, uncommitted,
                  uncommitted_bytes, seen, early_reads, reads, read_sequence, read_round_wanted,
-                 rounds, lease_until_ms, lease_void, transferee, transfer_elapsed, preferred,
-                 preferred_since, commit_before, next_hand_over] = core.lead_;
+                 lease, transferee, transfer_elapsed, preferred, preferred_since, commit_before,
+                 next_hand_over] = core.lead_;
+    const auto& [rounds, lease_until_ms, lease_void] = lease;
     add(out, term_start, read_sequence, read_round_wanted, rounds, lease_until_ms, lease_void,
         transferee, progress.size());
     for (const auto& [id, one] : progress) {
@@ -97,14 +98,15 @@ void Inspector::describe_leadership(const Core& core, Detail detail, std::string
 
 void Inspector::describe(const Core& core, Detail detail, std::string* out) {
     CHECK(!core.has_effects());
-    const auto& [options, random, timeouts, log, hard, role, leader, counters, now, clock_ms,
-                 promised_until_ms, inherited_until_ms, election_elapsed, election_timeout,
-                 damaged_in, repaired_at, damaged, repaired, leader_lost, committed_elsewhere,
-                 rivals, has_challenged, awaits_leader_until, pre_votes, votes, origin,
-                 stored_origin, diverged, patience, gave_away_at, low_space, dispensable_until,
-                 lead, messages, held, entries, install, writes, last_ticket, written_hard, emitted,
-                 applied, hold_committed, ready_reads, rejected, snapshots, told, config_changed] =
-        core;
+    const auto& [options, random, timeouts, log, hard, role, leader, counters, now, promises,
+                 repair, others_commits, election_elapsed, election_timeout, leader_lost,
+                 awaits_leader_until, pre_votes, votes, origin, stored_origin, diverged, patience,
+                 gave_away_at, low_space, dispensable_until, lead, messages, held, entries, install,
+                 writes, last_ticket, written_hard, emitted, applied, hold_committed, ready_reads,
+                 rejected, snapshots, told, config_changed] = core;
+    const auto& [clock_ms, promised_until_ms, inherited_until_ms] = promises;
+    const auto& [damaged_in, repaired_at, damaged, repaired] = repair;
+    const auto& [committed_elsewhere, rivals, has_challenged] = others_commits;
     add(out, options.id, options.origin, options.lease_ms, options.promise_ms, hard,
         core.is_leader(), clock_ms, std::max(promised_until_ms, clock_ms), damaged_in, origin,
         log.commit(), log.stable(), writes.size());
@@ -137,9 +139,9 @@ void Inspector::fire_timer(Core& core) {
     core.lead_.quorum_elapsed = core.lead_.disk_elapsed = 0;
     core.lead_.transferee = kNobody;
     // One challenge is enough, and each one is a new round of heartbeats.
-    const bool has_challenged = core.has_challenged_;
+    const bool has_challenged = core.others_commits_.has_challenged_;
     core.tick();
-    core.has_challenged_ = has_challenged;
+    core.others_commits_.has_challenged_ = has_challenged;
 }
 
 }  // namespace raft
