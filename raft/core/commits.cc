@@ -32,7 +32,7 @@ bool ignores_commits() {
 bool contradicts_commits(const Log& log, const Message& m) {
     const Position own = log.committed();
     if (m.committed.index <= own.index) return !log.contains(m.committed);
-    const bool spans_own = m.protocol > 0 && m.committed_from <= own.index;
+    const bool spans_own = m.committed_from <= own.index;
     return spans_own ? m.committed.term != own.term : m.committed.term < own.term;
 }
 
@@ -70,8 +70,6 @@ bool Core::counts(const Message& response) const {
 bool Core::compare_commits(const Message& m) {
     if (ignores_commits()) return true;
     const bool differs = contradicts_commits(log_, m);
-    // Such a leader cannot be challenged, so handle_append() decides by its entries.
-    if (differs && m.protocol == 0 && is_from_leader(m.type)) return true;
     if (!differs || config().find(m.from) != nullptr) others_commits_.set_rival(m.from, differs);
     // Often only the member that has committed more can tell. A new log contradicts nothing.
     if (differs || (m.rival && log_.commit() > Index(1))) {

@@ -12,7 +12,6 @@ namespace raft {
 namespace {
 // Far beyond any real log; keeps arithmetic on positions from a peer from wrapping.
 constexpr std::uint64_t kMaxPosition = std::uint64_t{1} << 62U;
-constexpr std::uint32_t kProtocol = 1;
 }  // namespace
 
 Core::Core(CoreOptions options, Recovered recovered, EntrySource& source)
@@ -61,7 +60,6 @@ Message Core::make(MessageType type, NodeId to) const {
     m.heard = heard();
     m.rival = others_commits_.is_rival(to);
     if (repairing()) m.repair = repair_name();
-    m.protocol = kProtocol;
     return m;
 }
 

@@ -65,7 +65,7 @@ bool Core::is_same_round(Term term) const {
 
 // A second vote in a round would be safe, but it could depose the first one's winner.
 bool Core::rejects_in_same_round(const Message& m) {
-    if (m.type != MessageType::kVote || m.force || m.protocol == 0 || m.term == hard_.term ||
+    if (m.type != MessageType::kVote || m.force || m.term == hard_.term ||
         !is_same_round(m.term) || hard_.vote == kNobody || leader_ != kNobody)
         return false;
     // A candidate gives way if that alone elects the other.

@@ -57,6 +57,9 @@ constexpr bool is_from_leader(MessageType type) {
 // Whether the message is small and valid in any order, so that it need not wait behind entries.
 bool may_overtake(MessageType type);
 
+// The transport refuses a member with a lower one, so the core need not read it.
+inline constexpr std::uint32_t kProtocol = 1;
+
 struct Message {
     MessageType type = MessageType::kHeartbeat;
     NodeId from;
@@ -70,7 +73,6 @@ struct Message {
     NodeId hint_node;
     bool reject = false;
     bool force = false;
-    bool lease = false;  // of protocol 0: a promise of unknown length, which is ignored
     bool low_space = false;
     bool has_run = false;  // the receiver, as its sender's membership says (Peer::started)
     Priority priority = 0;
@@ -85,9 +87,7 @@ struct Message {
     bool rival = false;  // the sender and the receiver have committed different entries
     std::uint64_t repair = 0;  // names the sender's repair, while it lasts
     std::uint64_t lease_ms = 0;
-    // With 0, the sender knows none of the five fields above, and sets `committed` only as a leader
-    // or candidate.
-    std::uint32_t protocol = 0;
+    std::uint32_t protocol = kProtocol;  // 0 from a sender that names none
 
     // About what it takes in memory and on the wire, in bytes.
     std::size_t cost() const;

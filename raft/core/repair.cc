@@ -17,8 +17,8 @@
 namespace raft {
 
 void Repair::begin(Term term) {
+    CHECK(!damaged_in_, "a repair is in progress");
     damaged_in_ = term;
-    ends_at_.reset();
     has_begun_ = true;
 }
 
@@ -38,8 +38,7 @@ std::uint64_t Core::repair_name() const {
     return (options_.origin.value() + options_.seed + counters_.repairs) << 1U | 1U;
 }
 
-// Within a term, a follower never drops what it has acknowledged. Earlier releases send only the
-// commit index.
+// Within a term, a follower never drops what it has acknowledged.
 bool Core::proves_loss(const Message& m) const {
     if (m.type != MessageType::kHeartbeat && m.type != MessageType::kCommit) return false;
     if (m.term < hard_.term || base::planted(base::PlantedBug::kRolledBackVotes)) return false;
@@ -53,15 +52,10 @@ void Core::check_own_data(const Message& m) {
         log_.last_index() <= Index(1) || (has_other_origin(m) && !has_committed_origin());
     const bool is_emptied =
         m.has_run && lacks_history && !base::planted(base::PlantedBug::kEmptiedVotes);
-    // A leader of protocol 0 forgets what a member has acknowledged only with a new term.
-    const bool needs_new_term = m.protocol == 0 && is_from_leader(m.type);
-    if (repairing() ? needs_new_term && proves_loss(m) : is_emptied || proves_loss(m)) {
-        repair_.begin(std::max(hard_.term, m.term));
-        votes_.reset();
-        become_follower(hard_.term, kNobody);
-    }
-    if (repairing() && needs_new_term && std::max(hard_.term, m.term) <= *repair_.damaged_in())
-        become_follower(*repair_.damaged_in() + 1, kNobody);
+    if (repairing() || !(is_emptied || proves_loss(m))) return;
+    repair_.begin(std::max(hard_.term, m.term));
+    votes_.reset();
+    become_follower(hard_.term, kNobody);
 }
 
 void Core::note_repair(Progress& p, const Message& m) {
@@ -82,8 +76,7 @@ bool Core::counts(const Progress& p) const {
 
 void Core::follow_repair(const Message& m) {
     if (repair_.awaits_confirmation() && is_from_leader(m.type)) {
-        const bool confirms =
-            m.protocol > 0 && !base::planted(base::PlantedBug::kRepairUnconfirmed);
+        const bool confirms = !base::planted(base::PlantedBug::kRepairUnconfirmed);
         if (confirms && m.repair == repair_name()) repair_.confirm(m.committed.index);
         if (!confirms && log_.committed().term == hard_.term) repair_.confirm(log_.commit());
     }

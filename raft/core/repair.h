@@ -4,8 +4,8 @@
 //
 //     sound ──begin()──► unconfirmed ──confirm()──► confirmed ──end()──► sound
 //
-// Invariants: only a confirmed repair ends, and a further loss takes its confirmation back. The
-// driver is told of each beginning and each end.
+// Invariants: one repair lasts at a time, and only a confirmed one ends. The driver is told of each
+// beginning and each end.
 
 #include <optional>
 #include <utility>
@@ -19,14 +19,14 @@ class Repair {
     // With a term, it continues the repair of an earlier start, which must be confirmed again.
     explicit Repair(std::optional<Term> damaged_in) : damaged_in_(damaged_in) {}
 
-    // The member may have lost what it acknowledged in terms up to `term`.
+    // The member may have lost what it acknowledged in terms up to `term`. Only while it is sound.
     void begin(Term term);
     // A current leader had committed up to `index`. Requires awaits_confirmation().
     void confirm(Index index);
     // Requires may_end() for the same index.
     void end(Index stored);
 
-    // The term of the last begin(), for as long as the repair lasts.
+    // The term of begin(), for as long as the repair lasts.
     std::optional<Term> damaged_in() const { return damaged_in_; }
     bool awaits_confirmation() const { return damaged_in_ && !ends_at_; }
     // The member's log is committed and durable up to `stored`.

@@ -230,11 +230,8 @@ void Core::handle_append(Message& m) {
         ++known;
     if (known < m.entries.size()) {
         const Index from = m.entries[known].index;
-        if (from <= log_.commit()) {  // contradicts what is committed
-            if (m.protocol > 0) return;  // compare_commits() finds out who is right
-            diverged_ = diverged_ || m.has_run;
-            return malformed();
-        }
+        // It contradicts what is committed, and compare_commits() finds out who is right.
+        if (from <= log_.commit()) return;
         m.entries.erase(m.entries.begin(), m.entries.begin() + static_cast<std::ptrdiff_t>(known));
         if (from <= log_.last_index()) ++counters_.truncations;
         while (!entries_.empty() && entries_.back().index >= from)

@@ -156,6 +156,12 @@ base::Status Inbound::on_frame(FrameKind kind, std::string_view body) {
     if (message->from != from_)
         return base::invalid_argument(
             "a message's sender does not match the connection's member ID");
+    // 56655553 names no protocol in the response to a call.
+    if (message->protocol < kProtocol && message->type != MessageType::kCallResponse)
+        return base::invalid_argument(
+            fmt::format("the member {:x} runs a release that is too old for a rolling upgrade; stop "
+                        "all members, install this release on each, and start them",
+                        from_));
     if (owner_->handler != nullptr) owner_->handler->on_message(std::move(*message));
     return {};
 }

@@ -161,9 +161,6 @@ bool set_field(const Field& f, Message* m) {
         case 15:
             m->payload = std::make_shared<const std::string>(f.bytes);
             break;
-        case 16:
-            m->lease = v != 0;
-            break;
         case 17:
             if (v > 0xffffffffU) return false;
             m->priority = static_cast<Priority>(v);
@@ -245,7 +242,6 @@ void append_message(std::string* out, const Message& m) {
         put_bytes(out, 4, e.data());
     }
     if (m.payload) put_bytes(out, 15, *m.payload);
-    put_varint(out, 16, m.lease ? 1 : 0);
     put_varint(out, 17, static_cast<std::uint64_t>(std::max<Priority>(m.priority, 0)));
     put_varint(out, 18, m.has_run ? 1 : 0);
     put_varint(out, 19, m.low_space ? 1 : 0);
@@ -271,7 +267,7 @@ std::string encode_message(const Message& message) {
 }
 
 std::optional<Message> decode_message(std::string_view in) {
-    Message m;
+    Message m{.protocol = 0};
     bool typed = false;
     while (!in.empty()) {
         Field f;

@@ -89,6 +89,9 @@ TEST(Core, ASnapshotGivesTheVoteBackWhenItIsInstalled) {
     snapshot.type = MessageType::kSnapshot;
     snapshot.log_term = member.core->term() + 1;
     snapshot.index = Index(49);
+    snapshot.committed = {snapshot.index, snapshot.log_term};
+    snapshot.committed_from = snapshot.index;
+    snapshot.repair = member.core->make(MessageType::kAppendResponse, NodeId(3)).repair;
     snapshot.payload = std::make_shared<const std::string>(encode(ConfigEntry{{}, three()}));
     const Effects effects = member.hear(snapshot, 3, snapshot.log_term);
     ASSERT_TRUE(effects.install);
@@ -120,22 +123,6 @@ TEST(Core, AMemberWithoutALogThatHasRunBeforeHasNoVote) {
     const auto answers = member.core->take().messages;
     ASSERT_EQ(answers.size(), 1U);
     EXPECT_TRUE(answers[0].reject);
-}
-
-// It knows no names of repairs, and forgets what the member has acknowledged only with a new term.
-TEST(Core, ALeaderOfAnEarlierReleaseRepairsAMemberInANewTerm) {
-    for (const std::uint32_t protocol : {0, 1}) {
-        Follower member(Term(3));
-        Message append{.type = MessageType::kAppend, .commit = Index(1), .protocol = protocol};
-        append.entries = {{Term(3), Index(1)}};
-        member.core->storage_done(member.hear(append, 1, Term(3)).ticket);
-        EXPECT_EQ(member.core->term(), Term(protocol == 0 ? 4 : 3));
-        EXPECT_TRUE(member.core->repairing());
-        append.entries.push_back({Term(5), Index(2)});
-        append.commit = Index(2);
-        member.core->storage_done(member.hear(append, 1, Term(5)).ticket);
-        EXPECT_EQ(member.core->repairing(), protocol != 0);
-    }
 }
 
 TEST(Core, ANewMemberHasItsVote) {

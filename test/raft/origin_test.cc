@@ -138,9 +138,13 @@ TEST(Origin, ALeaderThatContradictsCommittedEntriesProvesDivergence) {
     Message append = append_after(first, kUnnamedOrigin, {{Term(2), Index(2)}});
     append.commit = Index(2);
     EXPECT_FALSE(member.hear(append).diverged);
-    append.entries[0].term = Term(3);
-    append.has_run = true;
-    EXPECT_TRUE(member.hear(append).diverged);
+    Message rival{.type = MessageType::kHeartbeat, .has_run = true};
+    rival.committed = {Index(2), Term(3)};
+    const Effects challenged = member.hear(rival);
+    EXPECT_FALSE(challenged.diverged);
+    rival.type = MessageType::kReadIndexResponse;
+    rival.context = challenged.messages.at(0).context;
+    EXPECT_TRUE(member.hear(rival).diverged);
 }
 
 // So that its former followers take neither its responses nor its entries for the first leader's.

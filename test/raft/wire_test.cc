@@ -26,7 +26,6 @@ Message random_message(base::Random& random) {
     m.hint_node = NodeId(sometimes(random.next()));
     m.reject = random.chance(1, 2);
     m.force = random.chance(1, 2);
-    m.lease = random.chance(1, 2);
     m.heard = {Index(random.below(1000)), Term(random.below(1000))};
     m.committed_from = Index(random.below(1000));
     m.rival = random.chance(1, 2);
@@ -66,7 +65,6 @@ TEST(Wire, MessagesAreProtobuf) {
         EXPECT_EQ(generated.from(), m.from.value());
         EXPECT_EQ(generated.index(), m.index.value());
         EXPECT_EQ(generated.context(), m.context);
-        EXPECT_EQ(generated.lease(), m.lease);
         EXPECT_EQ(generated.heard_index(), m.heard.index.value());
         EXPECT_EQ(generated.heard_term(), m.heard.term.value());
         EXPECT_EQ(generated.committed_from(), m.committed_from.value());

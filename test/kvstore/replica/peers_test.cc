@@ -246,6 +246,20 @@ TEST_F(PeersTest, AnEarlierStreamOfTheSameMemberIsNotMixedWithTheNewOne) {
     loop_.run_and_wait([&] { EXPECT_EQ(receiver_.complete, std::vector<std::string>{"newer"}); });
 }
 
+TEST_F(PeersTest, AMemberOfAnOlderReleaseIsRefused) {
+    Sender old;
+    old.socket.connect({boost::asio::ip::make_address("127.0.0.1"), peers_->port()});
+    old.write(FrameKind::kHello, encode_hello({9, NodeId(2), NodeId(1)}));
+    for (const MessageType type : {MessageType::kCallResponse, MessageType::kHeartbeat})
+        old.write(FrameKind::kMessage,
+                  encode_message({.type = type, .from = NodeId(2), .to = NodeId(1), .protocol = 0}));
+    boost::system::error_code closed;
+    char byte = 0;
+    boost::asio::read(old.socket, boost::asio::buffer(&byte, 1), closed);
+    EXPECT_TRUE(closed);
+    loop_.run_and_wait([&] { EXPECT_EQ(receiver_.messages.size(), 1U); });
+}
+
 // It was away, and would be dialed again only in a while.
 TEST_F(PeersTest, AMemberThatComesBackIsAnsweredAtOnce) {
     const std::uint16_t port = base::free_loopback_ports(1).value().front();
