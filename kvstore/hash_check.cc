@@ -81,7 +81,7 @@ void HashCheck::tick() {
         raise_alarm();
     }
     if (std::exchange(wants_alarm_, false)) propose_alarm();
-    if (now < due_ms_ || replica_.core().config().peers.size() < 2) return;
+    if (now < due_ms_ || !replica_.is_leader() || replica_.core().config().peers.size() < 2) return;
     due_ms_ = now + interval_ms();
     Command command;
     command.mutable_hash_check();
@@ -94,8 +94,7 @@ void HashCheck::begin_round() {
     if (index <= replayed_to_) return;
     round_ = {.index = index, .began_ms = machine_.now_ms(), .view = machine_.view()};
     round_.snapshots_installed = replica_.counters().snapshots_installed;
-    // A follower only steps in for a leader of an earlier release.
-    due_ms_ = round_.began_ms + interval_ms() * (replica_.is_leader() ? 1 : 2);
+    due_ms_ = round_.began_ms + interval_ms();
     hash_view();
 }
 

@@ -3,7 +3,7 @@
 //
 // A `hash_check` entry in the log makes every member hash its keys and their history as of that
 // entry, off the loop, and propose the result as a `hash_report`. So each member sees all results,
-// and judges only itself. Neither entry changes the data, and earlier releases skip both.
+// and judges only itself. Neither entry changes the data.
 // A member that is outvoted repairs itself, unless another member's DIVERGED alarm shows that the
 // operator has a dispute to settle. Store loop only.
 

@@ -18,7 +18,7 @@ kv_backup_lib = static_library('kvstore_backup', joined ? run_command(join, sour
 kv_backup_dep = declare_dependency(link_with: kv_backup_lib, dependencies: [kv_core_dep, dep_openssl])
 
 sources = files(
-  'hash_check.cc', 'lanes.cc', 'local_client.cc', 'machine.cc', 'machine_auth.cc', 'machine_space.cc', 'member_token.cc', 'node.cc', 'node_auth.cc', 'node_cluster.cc', 'node_health.cc',
+  'hash_check.cc', 'lanes.cc', 'local_client.cc', 'machine.cc', 'machine_auth.cc', 'machine_space.cc', 'node.cc', 'node_auth.cc', 'node_cluster.cc', 'node_health.cc',
   'node_forwarding.cc', 'node_leases.cc', 'node_maintenance.cc', 'operation_times.cc', 'server/membership_watch.cc', 'renewals.cc', 'state_guard.cc', 'timers.cc')
 kv_node_lib = static_library('kvstore_node', joined ? run_command(join, sources, check: true).stdout().strip().split('\n') : sources,
   cpp_pch: 'pch/node_pch.h',
@@ -32,7 +32,7 @@ kv_restore_dep = declare_dependency(link_with: kv_restore_lib, dependencies: [kv
 # A whole member, without its client ports.
 sources = files(
   'admin/data_directory.cc', 'admin/find_identity.cc', 'admin/identity.cc', 'admin/initial_cluster.cc', 'admin/known_peers.cc', 'admin/member_id.cc', 'admin/self_repair.cc',
-  'admin/store_call.cc', 'admin/store_session.cc', 'assembly/running_member.cc', 'server/leader_calls.cc')
+  'admin/store_call.cc', 'admin/store_session.cc', 'assembly/running_member.cc')
 kv_member_lib = static_library('kvstore_member', joined ? run_command(join, sources, check: true).stdout().strip().split('\n') : sources,
   build_by_default: false, override_options: small, dependencies: [kv_restore_dep, net_dep])
 kv_member_dep = declare_dependency(link_with: kv_member_lib, dependencies: [kv_restore_dep, net_dep])

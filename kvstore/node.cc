@@ -5,7 +5,6 @@
 #include "base/random.h"
 #include "kvstore/auth/checks.h"
 #include "kvstore/errors.h"
-#include "kvstore/member_token.h"
 #include "kvstore/mvcc/key_counts.h"
 #include "kvstore/mvcc/range_reader.h"
 #include "kvstore/node_calls.h"
@@ -99,7 +98,6 @@ Node::Node(std::unique_ptr<Timers> timers, Machine& machine, Replica& replica, O
       scrub_(timers_->make_timer()),
       compactor_(options_.auto_compaction),
       alive_(std::make_shared<bool>(true)) {
-    if (options_.ask_leader) options_.ask_leader = as_member(*this, std::move(options_.ask_leader));
     renewals_ = std::make_unique<Renewals>(*timers_, machine_, replica_,
                                            std::bind_front(&Node::forward, this));
     machine_.lessor().set_checkpoint_interval(options_.lease_checkpoint_seconds * 1000);

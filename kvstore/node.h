@@ -50,18 +50,11 @@ struct EncodedRange {
 
 class Node {
   public:
-    // Asks the leader's own services (its client URLs). `path` is a gRPC path, `token` what shows
-    // who asks, or "".
-    using AskLeader =
-        std::function<void(const Member& leader, std::string path, std::string message,
-                           std::string token, Done<std::string> done)>;
     struct Options : Settings {
         AutoCompactor::Options auto_compaction;
         // Lower times to live are raised to this: a lease must outlast an election (etcd: 1.5
         // election timeouts).
         std::int64_t min_lease_ttl_seconds = 2;
-        // Forwards to a leader of a release that takes no calls on its peer port. May be null.
-        AskLeader ask_leader;
     };
 
     // `machine` and `replica` outlive the node.
@@ -110,8 +103,7 @@ class Node {
     void auth_change(Command command, Done<etcdserverpb::AuthEnableResponse> done, Caller caller);
     void auth_read(base::UniqueFunction<void(base::Status)> read);
     // A new simple token, for a user of whom it was found out at that revision of users and roles
-    // who they are. Older than the member's by then: AuthOldRevision. Without a name it is a
-    // member's, who may do everything.
+    // who they are. Older than the member's by then: AuthOldRevision.
     void grant_token(const std::string& user, std::uint64_t auth_revision, Done<std::string> done);
 
     // Maintenance and cluster
@@ -198,16 +190,10 @@ class Node {
     void list_lease_keys(etcdserverpb::LeaseTimeToLiveResponse response,
                          Done<etcdserverpb::LeaseTimeToLiveResponse> done, const Caller& caller);
     bool leads_with_leases() const { return machine_.lessor().primary(); }
-    // The member that leads, when it is another one.
-    std::optional<Member> leader_member() const;
     template <class T, class Request>
     void ask_leader(const char* path, const Request& request, Done<T> done);
-    void forward(const std::string& path, std::string message, Done<std::string> done);
+    void forward(const std::string& path, const std::string& message, Done<std::string> done);
     void serve_forwarded(std::string_view request, Done<std::string> respond);
-    void keep_alive(etcdserverpb::LeaseKeepAliveRequest request,
-                    Done<etcdserverpb::LeaseKeepAliveResponse> done) {
-        lease_keep_alive(request.id(), std::move(done));
-    }
     // Calls `then` once no change of the membership is in progress, and each of these members has
     // responded after its tick or counts as lost. It times out at `until`, by now_ms().
     void after_roll_call(std::map<raft::NodeId, std::uint64_t> heard_at, std::int64_t until,

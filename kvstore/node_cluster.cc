@@ -28,12 +28,6 @@ void fill_member(const Member& member, pb::Member* out) {
 
 }  // namespace
 
-std::optional<Member> Node::leader_member() const {
-    for (auto& member : replica_.members())
-        if (member.id == replica_.leader() && member.id != replica_.id()) return member;
-    return std::nullopt;
-}
-
 void Node::move_leader(std::uint64_t target, Done<pb::MoveLeaderResponse> done) {
     if (!replica_.is_leader()) return done(errors::not_leader());
     const auto members = replica_.members();

@@ -30,14 +30,10 @@ void run_forwarded(Node& node, void (Node::*method)(Request, Done<Reply>, Rest..
 
 }  // namespace
 
-void Node::forward(const std::string& path, std::string message, Done<std::string> done) {
+void Node::forward(const std::string& path, const std::string& message, Done<std::string> done) {
     const char checked = machine_.auth().enabled() ? kChecked : kUnchecked;
-    if (replica_.leader_takes_calls())
-        return replica_.call_leader(checked + path + ' ' + message,
-                                    path.starts_with("/etcdserverpb.Lease/"), std::move(done));
-    const auto leader = leader_member();
-    if (!leader || !options_.ask_leader) return done(errors::no_leader());
-    options_.ask_leader(*leader, path, std::move(message), {}, std::move(done));
+    replica_.call_leader(checked + path + ' ' + message, path.starts_with("/etcdserverpb.Lease/"),
+                         std::move(done));
 }
 
 void Node::serve_forwarded(std::string_view request, Done<std::string> respond) {
@@ -52,7 +48,6 @@ void Node::serve_forwarded(std::string_view request, Done<std::string> respond) 
         run_forwarded(*this, method, request, std::move(respond));
     };
     if (path == Renewals::kBatchPath) return renewals_->serve(request, std::move(respond));
-    if (path == "/etcdserverpb.Lease/LeaseKeepAlive") return run(&Node::keep_alive);
     if (path == "/etcdserverpb.Lease/LeaseTimeToLive") return run(&Node::lease_time_to_live);
     if (path == "/etcdserverpb.Cluster/MemberAdd") return run(&Node::member_add);
     if (path == "/etcdserverpb.Cluster/MemberRemove") return run(&Node::member_remove);

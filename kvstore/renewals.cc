@@ -15,8 +15,6 @@ namespace {
 
 constexpr std::int64_t kTryAgain = -1;
 constexpr std::size_t kMaxRenewalsPerBatch = 1000;
-// Each is a message, and a full send queue would drop heartbeats too.
-constexpr std::size_t kMaxSentAlone = 1000;
 constexpr std::size_t kMaxQueuedRenewals = 50'000;
 
 std::string encode_numbers(const std::vector<std::int64_t>& numbers) {
@@ -84,19 +82,10 @@ void Renewals::schedule_flush() {
 }
 
 void Renewals::flush() {
-    const auto take = [this] {
-        Waiting first = std::move(queue_.front());
-        queue_.pop_front();
-        return first;
-    };
-    const bool takes_batches = replica_.is_leader() || (replica_.leader_takes_calls() &&
-                                                        replica_.term() != term_without_batches_);
-    while (!takes_batches && !queue_.empty() && sent_alone_ < kMaxSentAlone)
-        send_alone(take());
-    while (takes_batches && !queue_.empty()) {
+    while (!queue_.empty()) {
         std::vector<Waiting> batch;
-        while (!queue_.empty() && batch.size() < kMaxRenewalsPerBatch)
-            batch.push_back(take());
+        for (; !queue_.empty() && batch.size() < kMaxRenewalsPerBatch; queue_.pop_front())
+            batch.push_back(std::move(queue_.front()));
         send_batch(std::move(batch));
     }
 }
@@ -105,14 +94,7 @@ void Renewals::send_batch(std::vector<Waiting> batch) {
     Numbers ids;
     for (const Waiting& renewal : batch)
         ids.push_back(renewal.id);
-    Decided finish = [this, alive = std::weak_ptr(alive_), term = replica_.term(),
-                      all = std::move(batch)](base::Result<Numbers> numbers) mutable {
-        if (!numbers && numbers.error().code == base::Code::kUnimplemented && !alive.expired()) {
-            term_without_batches_ = term;
-            for (Waiting& renewal : all)
-                renew(renewal.id, std::move(renewal.done));
-            return;
-        }
+    Decided finish = [all = std::move(batch)](base::Result<Numbers> numbers) mutable {
         if (numbers && numbers->size() != all.size() + 1) numbers = undecodable_renewal();
         for (std::size_t i = 0; i < all.size(); ++i) {
             if (!numbers)
@@ -128,24 +110,6 @@ void Renewals::send_batch(std::vector<Waiting> batch) {
              [done = std::move(finish)](base::Result<std::string> bytes) mutable {
                  if (!bytes) return done(bytes.error());
                  done(decode_numbers(*bytes));
-             });
-}
-
-void Renewals::send_alone(Waiting renewal) {
-    etcdserverpb::LeaseKeepAliveRequest request;
-    request.set_id(renewal.id);
-    ++sent_alone_;
-    forward_("/etcdserverpb.Lease/LeaseKeepAlive", request.SerializeAsString(),
-             [this, alive = std::weak_ptr(alive_),
-              done = std::move(renewal.done)](base::Result<std::string> bytes) mutable {
-                 if (!alive.expired()) {
-                     --sent_alone_;
-                     schedule_flush();
-                 }
-                 if (!bytes) return done(bytes.error());
-                 etcdserverpb::LeaseKeepAliveResponse response;
-                 if (!response.ParseFromString(*bytes)) return done(undecodable_renewal());
-                 done(Renewed{response.ttl(), response.header().revision()});
              });
 }
 

@@ -75,7 +75,6 @@ class Renewals {
     void schedule_flush();
     void flush();
     void send_batch(std::vector<Waiting> batch);
-    void send_alone(Waiting renewal);
     // On the leader. `done` gets the numbers of a response.
     void confirm(Numbers ids, Decided done);
     Numbers decide(const Numbers& ids);
@@ -91,8 +90,6 @@ class Renewals {
     Forward forward_;
     std::deque<Waiting> queue_;
     bool is_flush_scheduled_ = false;
-    raft::Term term_without_batches_;  // its leader runs a release that lacks kBatchPath
-    std::size_t sent_alone_ = 0;       // and not yet answered
     std::map<std::int64_t, Unapplied> unapplied_;
     raft::Index read_up_to_;
     raft::Index rules_changed_;  // the latest entry with an alarm, or that enables authentication

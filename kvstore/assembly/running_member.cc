@@ -15,7 +15,6 @@
 #include "kvstore/lanes.h"
 #include "kvstore/node.h"
 #include "kvstore/replica/host.h"
-#include "kvstore/server/leader_calls.h"
 #include "kvstore/server/membership_watch.h"
 #include "raft/core/core.h"
 
@@ -114,7 +113,6 @@ class RunningMember::Impl {
         replica().on_storage_state(report_storage_state);
         if (options_.token_ttl_seconds)
             machine_->tokens().set_ttl(*options_.token_ttl_seconds * 1000);
-        leader_calls_ = std::make_unique<LeaderCalls>(loop_, replica(), options_.identity.join_tls);
         node_ = std::make_unique<Node>(loop_, *machine_, replica(), node_options());
         repair_.emplace(loop_, *node_, repair_options());
         for (const auto& service : options_.services) {
@@ -181,11 +179,6 @@ class RunningMember::Impl {
         out.min_lease_ttl_seconds = (options_.settings.election_ms * 3 / 2 + 999) / 1000;
         out.max_request_bytes = std::min(out.max_request_bytes, kLargestRequestBytes);
         out.auto_compaction = options_.auto_compaction;
-        out.ask_leader = [this](const Member& leader, std::string path, std::string message,
-                                std::string token, Done<std::string> done) {
-            leader_calls_->ask(
-                leader, {std::move(path), std::move(message), std::move(token), std::move(done)});
-        };
         return out;
     }
 
@@ -218,10 +211,8 @@ class RunningMember::Impl {
         on_end_ = nullptr;
         membership_.reset();
         if (node_) node_->state_guard().release();
-        if (leader_calls_) leader_calls_->stop_waiting();
         for (MemberService* service : opened_)
             co_await service->drain();
-        if (leader_calls_) leader_calls_->hang_up();
         if (host_) {
             auto stop_replica = [this](base::UniqueFunction<void(int)> resolve) {
                 replica().stop([done = std::move(resolve)]() mutable { done(0); });
@@ -234,7 +225,6 @@ class RunningMember::Impl {
             service->close();
         repair_.reset();
         node_.reset();
-        leader_calls_.reset();
         host_.reset();
         machine_.reset();
     }
@@ -246,7 +236,6 @@ class RunningMember::Impl {
     Lanes lanes_{loop_};
     std::unique_ptr<Machine> machine_;
     std::unique_ptr<ReplicaHost> host_;
-    std::unique_ptr<LeaderCalls> leader_calls_;
     std::unique_ptr<Node> node_;
     std::optional<tools::SelfRepair> repair_;
     std::optional<MembershipWatch> membership_;

@@ -1,23 +1,18 @@
 // Requests that only the leader can serve. They use the connections that Raft uses, so they work
 // whenever replication does.
 
-#include "base/check.h"
 #include "kvstore/replica/errors.h"
 #include "kvstore/replica/replica_impl.h"
 
 namespace kvstore {
-
-bool Replica::leader_takes_calls() const {
-    return leader() != raft::kNobody && !is_leader() && !impl_->stopping &&
-           impl_->env.peers->link(leader()).takes_calls;
-}
 
 void Replica::on_call(std::function<void(std::string_view, CallCallback)> handler) {
     impl_->call_handler = std::move(handler);
 }
 
 void Replica::call_leader(std::string request, bool is_repeatable, CallCallback done) {
-    CHECK(leader_takes_calls());
+    if (leader() == raft::kNobody || is_leader() || impl_->stopping)
+        return done(errors::no_leader());
     if (impl_->calls.size() >= impl_->options.max_pending_requests)
         return impl_->later([d = std::move(done)]() mutable { d(errors::too_many_requests()); });
     const std::uint64_t context = ++impl_->last_change;

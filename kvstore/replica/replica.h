@@ -140,11 +140,9 @@ class Replica {
                          const std::function<void(raft::Position, std::string_view)>& visit) const;
 
     // Sends a small request to the on_call() handler of the leader, which runs it at most once.
-    // Requires leader_takes_calls(). Unavailable if the connection breaks, or, if `is_repeatable`,
-    // as soon as the leader changes.
+    // The request waits while the connection is being made. Unavailable if no other member leads,
+    // if the connection breaks, or, if `is_repeatable`, as soon as the leader changes.
     void call_leader(std::string request, bool is_repeatable, CallCallback done);
-    // Whether another member leads, is connected, and runs a release that takes calls.
-    bool leader_takes_calls() const;
     void on_call(std::function<void(std::string_view request, CallCallback respond)> handler);
 
     // How long a request may take, and a change of leader. Both grow with the measured latency.

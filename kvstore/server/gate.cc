@@ -86,7 +86,7 @@ base::Result<Caller> Gate::by_simple_token(std::string_view token) {
     auto& machine = node_.machine();
     const auto user = machine.tokens().use(base::sha256(token.substr(0, dot)), machine.now_ms());
     if (!user) return errors::invalid_auth_token();
-    // A member's own (Node::grant_token).
+    // A follower of 56655553 forwards with its own, until its peer connection is up.
     if (user->empty()) return Caller();
     return Caller::named(*user, machine.auth().revision());
 }

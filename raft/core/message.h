@@ -41,8 +41,7 @@ enum class MessageType : std::uint8_t {
     // A complete snapshot has arrived on its own stream: index/log_term, payload: a ConfigEntry.
     kSnapshot,
     // A request to the leader's service and its response, which the driver handles, not the core:
-    // context, payload. reject: hint is an error's code, and payload its text. Only for peers with
-    // LinkState::takes_calls.
+    // context, payload. reject: hint is an error's code, and payload its text.
     kCall,
     kCallResponse,
 };

@@ -102,7 +102,7 @@ void Link::works() {
 
 LinkState Link::state() const {
     if (!transport_ || recent_round_trips_.empty()) return {};
-    return {std::ranges::min(recent_round_trips_), express_ != nullptr};
+    return {std::ranges::min(recent_round_trips_)};
 }
 
 bool Link::has_moving_backlog() {

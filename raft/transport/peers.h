@@ -23,7 +23,6 @@ struct PeerAddress {
 
 struct LinkState {
     std::chrono::milliseconds round_trip{0};  // without queueing; 0 if unknown
-    bool takes_calls = false;                 // the peer understands MessageType::kCall
 };
 
 // The receiving end.

@@ -348,22 +348,6 @@ TEST_F(LeaseRenewal, AFollowerForwardsThousandsInAFewCalls) {
     EXPECT_EQ(calls_, 3);
 }
 
-TEST_F(LeaseRenewal, AnEarlierReleaseGetsAThousandCallsAtATime) {
-    leader_->replica->on_call([](std::string_view request, Replica::CallCallback respond) {
-        if (request.find(Renewals::kBatchPath) != std::string_view::npos)
-            return respond(base::unimplemented("no such call"));
-        pb::LeaseKeepAliveResponse response;
-        response.set_ttl(60);
-        respond(response.SerializeAsString());
-    });
-    for (std::int64_t id = 1; id <= 2500; ++id)
-        renew(*follower_, id);
-    run(70 * kMilli);
-    EXPECT_EQ(calls_, 3 + 1000);
-    run(200 * kMilli);
-    EXPECT_EQ(std::ranges::count(ttls_, 60), 2500);
-}
-
 TEST_F(LeaseRenewal, ALockOutlivesAFailoverByItsTtlBesideThousandsThatExpireWithIt) {
     grant(1, 3000, 4);
     grant(kLock, kLock, 4);

@@ -56,7 +56,7 @@ void SimNet::Endpoint::send(raft::Message message) {
 }
 
 raft::LinkState SimNet::Endpoint::link(raft::NodeId /*peer*/) const {
-    return {base::Millis(2 * net_.low_ / kMilli), true};
+    return {base::Millis(2 * net_.low_ / kMilli)};
 }
 
 Micros SimNet::transit(const raft::Message& message, std::size_t bytes) {
