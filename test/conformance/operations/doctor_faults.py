@@ -374,7 +374,7 @@ def the_only_nodes_data_is_deleted() -> None:
     cure = re.search("Do not stop it. Run (.*?) FILE", str(c.diagnosis()))[1]
     equal(c.shell(f"{cure} {SHARED}/last.db")[0], 0)
     key = shutil.copy(c.dir / "cluster.key", SHARED)
-    c.coxctl("leave", "--force")
+    c.coxctl("leave", "--force", "--delete-cluster")
     c.coxctl("restore", SHARED / "last.db", "--cluster-key", key)
     contains(c.shell(f"kubectl --kubeconfig {c.dir}/admin.kubeconfig get namespace kept")[1], "Active")
 
