@@ -31,8 +31,6 @@ struct ProcessStatus {
     std::optional<AppliedKeyring> keyring;
     std::optional<std::int64_t> secret_keys;  // how many keys for Secrets its keyring has
     std::vector<Condition> conditions;
-    // False for a release that has no conditions. The list then has those that its metrics show.
-    bool has_all_conditions = true;
 };
 
 // This process's status, without the conditions. Each component writes its own part. Any thread.

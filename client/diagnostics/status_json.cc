@@ -17,7 +17,7 @@ boost::json::value status_json(const base::ProcessStatus& status) {
         out["keyring"] =
             object{{"serial", status.keyring->serial}, {"publicKey", status.keyring->public_key}};
     if (status.secret_keys) out["secretKeys"] = *status.secret_keys;
-    out["hasAllConditions"] = status.has_all_conditions;
+    out["hasAllConditions"] = true;  // the previous release rejects a status without it
     boost::json::array& conditions = out["conditions"].emplace_array();
     for (const base::Condition& c : status.conditions)
         conditions.push_back(object{{"type", c.type},
@@ -44,7 +44,6 @@ base::Result<base::ProcessStatus> parse_status_json(std::string_view text) {
         if (const auto* keyring = in.if_contains("keyring"))
             out.keyring = {keyring->at("serial").as_int64(), string_of(keyring->at("publicKey"))};
         if (const auto* keys = in.if_contains("secretKeys")) out.secret_keys = keys->as_int64();
-        out.has_all_conditions = in.at("hasAllConditions").as_bool();
         for (const auto& c : in.at("conditions").as_array())
             out.conditions.push_back({string_of(c.at("type")), string_of(c.at("problem")),
                                       string_of(c.at("cure")), c.at("isError").as_bool(),

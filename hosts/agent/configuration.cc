@@ -85,6 +85,7 @@ NodeResult check_node_config(const RunningNode& node, const json::value& request
     if (request.as_object().contains("changesEncryption"))
         TRY_VOID(check_encryption_change(node, scratch + "/config.yaml"));
     TRY_VOID(inspect_config(scratch + "/config.yaml", kRunningDatastore));
+    // The previous release rejects a change of the encryption without it.
     return json::object{{"checksEncryption", true}};
 }
 

@@ -112,13 +112,6 @@ struct MemberChecks : Checks {
 
     void check_serves(const MemberFacts& m) const {
         const std::string& name = m.name;
-        if (!m.process->member)
-            add(kWarning, Check::kUncheckedMember, name,
-                "Cannot check whether " + name +
-                    " has its data: its release reports that only "
-                    "in the metric coxswain_raft_repairing, which is missing",
-                "Remove that metric from disabled-metrics in config.yaml on " + name +
-                    ", and run coxctl restart there. Or upgrade that node.");
         if (const auto repair = member_repair(*m.process); !repair.empty())
             add(kError, Check::kRepair, name, fmt::format("{} {}", name, repair),
                 "Run coxctl start on any stopped node, and wait. " + read_log(name, "replica"));

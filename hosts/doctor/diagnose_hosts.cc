@@ -57,10 +57,6 @@ struct HostChecks : Checks {
                 m.is_up() ? "Copy cluster.key from a healthy node, and run coxctl restart."
                           : "Cure the other findings first. It follows coxctl revoke keys once it "
                             "reaches the leader.");
-        else if (m.report.failed(base::Code::kUnimplemented))
-            add(kWarning, Check::kUnchecked, name,
-                name + " runs a release that cannot report on its host",
-                "Upgrade it with coxctl upgrade.");
         else if (has(m.report, "the host of " + name))
             check_report(name, *m.report);
         if (m.config_check.failed(base::Code::kFailedPrecondition))
@@ -68,11 +64,9 @@ struct HostChecks : Checks {
                 "Correct that, and run coxctl restart on " + name + ".");
         else
             has_scan(m.config_check, "the configuration and the encryption keys of " + name);
-        // Earlier releases report the status only with the scan.
         if (has_scan(m.snapshot, "the newest snapshot of " + name))
             check_backup(m, *m.snapshot);
-        else if (!m.backup.failed(base::Code::kUnimplemented) &&
-                 has(m.backup, "the snapshots of " + name))
+        else if (has(m.backup, "the snapshots of " + name))
             check_backup(m, *m.backup);
     }
 
@@ -163,11 +157,6 @@ struct HostChecks : Checks {
         // Without a quorum, the record is unknown.
         if (!facts.records || std::ranges::count(facts.records->unfinished, kRestoreCommand) > 0)
             return "Run coxctl rollout resume.";
-        // An earlier release stores no record.
-        for (const MemberFacts& m : facts.members)
-            if (m.report && m.report->restore.committed == report.restore.staged)
-                return "Repeat that coxctl restore --in-place, which " + m.name +
-                       " has carried out.";
         return fmt::format("Unless a restore is running, run rm -r {} on {}.",
                            shell_word(report.disk.path + "/restore.staged"), name);
     }
@@ -193,7 +182,7 @@ struct HostChecks : Checks {
 
     void check_backup(const MemberFacts& m, const BackupReport& backup) {
         const std::string& name = m.name;
-        // An earlier release has no conditions, and a failure may be newer than the status.
+        // A failure may be newer than the status.
         const auto add_failure = [&](base::ConditionType type, const std::string& error) {
             if (std::ranges::any_of(m.process->conditions, [&](auto& c) { return c.is(type); }))
                 return;
@@ -279,9 +268,6 @@ void Checks::add_conditions(const std::string& name, const base::ProcessStatus& 
             out.findings.back().subject = name;
         }
     }
-    if (!process.has_all_conditions)
-        out.unfinished.push_back("the standing conditions of " + name +
-                                 ", whose release does not report them");
 }
 
 void diagnose_hosts(const Checks& checks) {

@@ -15,7 +15,7 @@ enum class Check : std::uint8_t {
     kEdited, kEndpoint, kHash, kHost, kHostChange, kIsolated, kIssuer, kKeys, kKubelet, kLag, kLink,
     kLoss, kMember, kMemory, kNodes, kOnEtcd, kPermissions, kProcess, kQuarantine, kQuorum,
     kQuota, kRedundancy, kReload, kRemoved, kRepair, kReplaced, kRestore, kRollout, kScheduler,
-    kSettings, kTokens, kTrial, kUnchecked, kUncheckedMember, kUncheckedRole, kUpload, kVersion,
+    kSettings, kTokens, kTrial, kUnchecked, kUncheckedRole, kUpload, kVersion,
     kVip, kVrrp, kWebhook, kWorker, kWrongClock,
 };
 // clang-format on
@@ -91,7 +91,6 @@ inline constexpr CheckRule kCheckRules[] = {
     {Check::kTrial, "trial"},
     {Check::kUnchecked, "unchecked"},
     // An operation that restarts members needs --force.
-    {Check::kUncheckedMember, "unchecked"},
     {Check::kUncheckedRole, "unchecked", Gate::kClosed},
     {Check::kUpload, "upload"},
     {Check::kVersion, "version"},

@@ -60,13 +60,6 @@ base::Result<std::vector<MemberState>> RollingChange::check(const std::string& c
     const std::vector<std::string> steps = steps_of(*this, members);
     for (const std::string& name : steps)
         if (auto hazard = stop_hazard(members, name); !hazard.empty()) hazards.push_back(hazard);
-    for (const Finding& f : findings)
-        if (f.check == Check::kUncheckedMember && !steps.empty())
-            hazards.push_back(f.problem + " " + f.cure);
-    // An earlier release may have had a condition all along, without reporting it.
-    if (std::ranges::any_of(facts.members,
-                            [](auto& m) { return m.process && !m.process->has_all_conditions; }))
-        ignored_checks_.insert(Check::kCondition);
     TRY_VOID(refuse_hazards(hazards, options.force));
     for (const std::string& hazard : hazards)
         say("warning: {}", hazard);

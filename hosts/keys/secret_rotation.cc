@@ -224,13 +224,10 @@ base::Status apply_change(SecretRotation* rotation, const SecretsCluster& cluste
 
 }  // namespace
 
-base::Status check_secrets_change(const SecretsCluster& cluster, SecretsChange change,
-                                  SecretsMode mode) {
+base::Status check_secrets_change(SecretsChange change, SecretsMode mode) {
     if (change == SecretsChange::kRotate && mode != SecretsMode::kEncrypting)
         return base::Error(base::Code::kFailedPrecondition,
                            "Secrets are not being encrypted; run coxctl secrets enable");
-    if (change == SecretsChange::kEnable && mode == SecretsMode::kOff)
-        return cluster.check_members();
     return {};
 }
 
@@ -238,7 +235,7 @@ base::Status change_secrets(const SecretsCluster& cluster, SecretsChange change)
     SecretRotation rotation(cluster);
     TRY_VOID(rotation.load_keyring());
     const SecretsMode mode = rotation.keys().mode;
-    TRY_VOID(check_secrets_change(cluster, change, mode));
+    TRY_VOID(check_secrets_change(change, mode));
     if (mode == SecretsMode::kOff && change == SecretsChange::kDisable) return {};
     auto done = apply_change(&rotation, cluster, change);
     if (done) return done;

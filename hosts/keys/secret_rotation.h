@@ -21,8 +21,6 @@ struct SecretsCluster {
     // A unary call to the datastore's etcd API, with serialized messages.
     std::function<base::Result<std::string>(const char* path, std::string request)> call;
     std::string cluster_key;
-    // Fails unless every member supports encryption. Called only before it is turned on.
-    std::function<base::Status()> check_members;
     std::function<void(const std::string& line)> report;
 };
 
@@ -33,8 +31,7 @@ enum class SecretsChange : std::uint8_t {
 };
 
 // The preconditions of change_secrets(), which checks them too.
-base::Status check_secrets_change(const SecretsCluster& cluster, SecretsChange change,
-                                  hosts::SecretKeys::Mode mode);
+base::Status check_secrets_change(SecretsChange change, hosts::SecretKeys::Mode mode);
 // Aborted if the keyring changes meanwhile. Values that the keyring's keys did not encrypt are left
 // alone and reported. DataLoss, after all others are rewritten, if a value is corrupt.
 base::Status change_secrets(const SecretsCluster& cluster, SecretsChange change);

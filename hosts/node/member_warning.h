@@ -9,16 +9,17 @@
 
 namespace tools {
 
-// The status of the process that serves `client_url`. It needs no quorum. For an earlier release,
-// it has what the metrics show, and the rest is unknown. Blocks for up to `timeout` a request.
+inline constexpr std::string_view kUnsupportedRelease =
+    "it runs neither this release nor the previous one. Stop all control-plane nodes, install this "
+    "release on each, and start them";
+
+// The status of the process that serves `client_url`. It needs no quorum. Unimplemented, with
+// kUnsupportedRelease, if it serves none. Blocks for up to `timeout`.
 base::Result<base::ProcessStatus> fetch_process_status(const std::string& client_url,
                                                        const std::optional<net::ClientTls>& tls,
                                                        base::Millis timeout);
 // The same for the only endpoint of `member`.
 base::Result<base::ProcessStatus> fetch_process_status(const Target& member);
-
-// The status of a release that serves none, from the text of its /metrics. Pure.
-base::ProcessStatus status_from_metrics(std::string_view metrics);
 
 // The release, or "unknown".
 std::string member_version(const base::ProcessStatus& process);

@@ -73,7 +73,7 @@ base::Result<json::value> call_node(const MasterHost& host, const ClusterNode& n
     if (response->status == 200)
         return open_node_message(host.files(), operation + " response", response->text());
     if (response->status == 404 || response->status == 405)
-        return base::unimplemented(node.name + ": its release is too old for this command");
+        return base::unimplemented(node.name + ": upgrade it before you use this command");
     return base::Error(
         response->status == 403 ? base::Code::kPermissionDenied : base::Code::kFailedPrecondition,
         node.name + ": " + std::string(response->text()));

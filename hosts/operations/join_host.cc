@@ -65,10 +65,8 @@ base::Result<hosts::JoinAnswer> ask(const MasterHost& host, const ApiEndpoint& a
 // The wildcard address on which the API server of the node at `client_url` listens, or "". A VIP
 // that moves between the nodes, as with kube-vip, needs the same on all of them.
 base::Result<std::string> api_wildcard_of(const MasterHost& host, const std::string& client_url) {
-    const auto other = call_node(host, {client_url, client_url}, "config-read");
-    if (!other && other.error().code == base::Code::kUnimplemented) return "";
-    if (!other) return other.error();
-    TRY(const Config config, parse_config(string_at(*other, "/config"), client_url + ": config.yaml"));
+    TRY(const json::value other, call_node(host, {client_url, client_url}, "config-read"));
+    TRY(const Config config, parse_config(string_at(other, "/config"), client_url + ": config.yaml"));
     TRY(const auto api, net::Endpoint::parse(config.api.listen_api));
     return is_everywhere(api.host) ? api.host : "";
 }

@@ -28,11 +28,6 @@ base::Result<NodePlan> plan_node(const PlanInput& in, const RolloutRecord& recor
                  .specified = resolve_spec(record.to, paths),
                  .overrides = files.overrides};
     std::vector<Spec> bases = files.bases;
-    if (bases.empty()) {  // an earlier release
-        bases = {out.committed};
-        if (!in.stored.rollout.id.empty())
-            bases.push_back(resolve_spec(in.stored.rollout.to, paths));
-    }
     // What an interrupted rollout has left on trial is not an override.
     TRY(out.undone, converged(files.confirmed, bases, out.committed));
     TRY(const Spec own, parse_spec(files.confirmed, "config.yaml"));
@@ -267,9 +262,7 @@ base::Result<std::string> plan_text(const RolloutPlan& plan, bool as_json) {
             text += name + " needs a restart to apply or confirm its config.yaml.\n";
     }
     for (const auto& name : plan.absent)
-        text += name +
-                " is unavailable. It catches up before it serves again, if its release has coxctl "
-                "rollout.\n";
+        text += name + " is unavailable. It catches up before it serves again.\n";
     if (!as_json) return text.empty() ? "All nodes follow the specification.\n" : text;
     return json::serialize(json::object{{"changes", changes},
                                         {"nodes", nodes},

@@ -47,11 +47,9 @@ base::Result<MemberKeyring> query_member(const MasterHost& host, const ClusterNo
             fmt::format("member {} does not respond ({})", member.name, process.error().message));
     if (process->keyring)
         return MemberKeyring{member, process->keyring->public_key, process->keyring->serial};
-    return base::unimplemented("member " + member.name +
-                               (process->has_all_conditions
-                                    ? " has not applied its keyring yet; see coxctl doctor"
-                                    : " runs a release without revocation, or disables the metric "
-                                      "coxswain_keyring_serial; upgrade it first"));
+    return base::Error(base::Code::kFailedPrecondition,
+                       "member " + member.name +
+                           " has not applied its keyring yet; see coxctl doctor");
 }
 
 class KeyringChange {
@@ -68,15 +66,13 @@ class KeyringChange {
             auto state = query_member(host, member);
             if (state)
                 out.members_.push_back(std::move(*state));
-            else if (state.error().code == base::Code::kUnimplemented)
+            else if (state.error().code == base::Code::kFailedPrecondition)
                 return state.error();
             else if (needs_all)
                 return base::unavailable(state.error().message +
                                          " and would be locked out; start or remove it");
             else
-                say("{}; it applies the change when it rejoins. If it runs a release without "
-                    "coxctl revoke, upgrade it first, or it accepts the revoked certificates",
-                    state.error().message);
+                say("{}; it applies the change when it rejoins", state.error().message);
         }
         return out;
     }

@@ -26,7 +26,7 @@ namespace {
 
 // A node waits this much longer for its confirmation than coxctl waits for the node.
 constexpr base::Millis kConfirmationTime = 2 * RollingChange::kMaxCheckTime;
-// A comment, so that earlier releases accept the file.
+// A comment, because it is no setting.
 constexpr std::string_view kVersionComment = "# Based on specification version ";
 
 base::Status read_wanted(const MasterHost& host, const RolloutOptions& options, PlanInput* in) {
@@ -180,11 +180,8 @@ class Rollout final : public RollingChange {
         json::object request{{"config", one.after},
                              {"spec", json::value_from(spec_lines(plan_.record.to))}};
         if (one.changes_encryption) request["changesEncryption"] = true;
-        TRY(const json::value done,
-            call_node(host_, nodes_.at(name), "config-check", request, options_.timeout));
-        if (!one.changes_encryption || value_at(done, "/checksEncryption") == true) return {};
-        return base::unimplemented(name +
-                                   ": its release cannot roll out encryption-provider-config");
+        TRY_VOID(call_node(host_, nodes_.at(name), "config-check", request, options_.timeout));
+        return {};
     }
 
     bool begins_upgrade() const {

@@ -16,32 +16,12 @@
 namespace tools {
 namespace {
 
-// An earlier release would report encrypted Secrets as absent. Standbys count too.
-base::Status check_members_support_encryption(const Target& store) {
-    TRY(const auto list, current_members(store));
-    for (const auto& member : list.nodes) {
-        const std::string& name = member.name;
-        base::Result<base::ProcessStatus> process = base::unavailable("it has not started");
-        if (!member.client_url.empty())
-            process = fetch_process_status(member.client_url, store.tls, store.timeout);
-        if (!process)
-            return base::unavailable(fmt::format(
-                "cannot check that member {} supports encryption at rest ({}); start or remove it",
-                name, process.error().message));
-        if (!process->secret_keys)
-            return failed_precondition(
-                "member " + name + " runs a release without encryption at rest; upgrade it first");
-    }
-    return {};
-}
-
 SecretsCluster secrets_cluster_at(const Target& store) {
     SecretsCluster cluster;
     cluster.call = [session = std::make_shared<StoreSession>(store.within(base::Millis(15'000)))](
                        const char* path, std::string request) {
         return session->begin(path, std::move(request)).get();
     };
-    cluster.check_members = [store] { return check_members_support_encryption(store); };
     cluster.report = [](const std::string& line) { say("{}", line); };
     return cluster;
 }
@@ -52,20 +32,6 @@ base::Result<SecretsCluster> open_secrets_cluster(const MasterHost& host) {
     SecretsCluster cluster = secrets_cluster_at(store);
     TRY(cluster.cluster_key, host.files().cluster_key());
     return cluster;
-}
-
-// An earlier release cannot start until the node's own file has the format of Mode::kOff.
-base::Status save_local_keyring(const MasterHost& host) {
-    TRY(const hosts::Keyring local, host.files().open_keyring());
-    const auto check = [&local](hosts::Keyring* stored) -> base::Status {
-        // The file may have the last copy of a key, which the server is about to store again.
-        if (stored->secrets.merge(local.secrets) ||
-            stored->secrets.mode != hosts::SecretKeys::Mode::kOff)
-            return base::unavailable("the keyring has changed; run the command again");
-        return {};
-    };
-    TRY_VOID(change_keyring(host, check));
-    return {};
 }
 
 base::Status print_keys_and_counts(const SecretsCluster& cluster, const hosts::SecretKeys& keys,
@@ -103,9 +69,7 @@ base::Status run_secrets_change(const MasterHost& host, SecretsChange change) {
             "then");
         return {};
     }
-    TRY_VOID(save_local_keyring(host));
-    say("done: the cluster's keys encrypt no Secret. Before a rollback, keep all members and "
-        "standbys running for five more seconds, so that they update their keyring files");
+    say("done: the cluster's keys encrypt no Secret");
     return {};
 }
 
@@ -119,7 +83,7 @@ base::Status run_secrets_command(const MasterHost& host, const std::string& verb
     change.plan = [&]() -> base::Result<std::string> {
         TRY(const SecretsCluster cluster, open_secrets_cluster(host));
         TRY(const hosts::SecretKeys keys, read_secret_keys(cluster));
-        TRY_VOID(check_secrets_change(cluster, kind, keys.mode));
+        TRY_VOID(check_secrets_change(kind, keys.mode));
         const bool keeps_key =
             kind == SecretsChange::kEnable && keys.mode == hosts::SecretKeys::Mode::kEncrypting;
         return fmt::format("store all Secrets {}\ncompact the history\n",

@@ -78,7 +78,6 @@ TEST(Doctor, PrintsAConditionOfALaterRelease) {
     Facts facts = healthy_facts();
     facts.members[1].process = api::parse_status_json(R"({
         "release": "1", "member": {"lacksLog": false, "lacksDatabase": false}, "new": 1,
-        "hasAllConditions": true,
         "conditions": [{"type": "tape", "problem": "cannot rewind", "cure": "Use a pencil.",
                         "isError": true, "since": 60, "subject": "A", "error": "jammed"}]})");
     const auto findings = diagnose(facts).findings;
@@ -88,39 +87,6 @@ TEST(Doctor, PrintsAConditionOfALaterRelease) {
     EXPECT_EQ(findings.at(0).subject, "b tape A");
     EXPECT_TRUE(findings.at(0).reaches(Gate::kClosed));
     EXPECT_FALSE(api::parse_status_json("{}"));
-}
-
-TEST(Doctor, AnEarlierReleaseIsReadFromItsMetrics) {
-    const base::ProcessStatus old = status_from_metrics(R"(# HELP
-coxswain_build_info{commit="c",version="0.1"} 1
-coxswain_config_last_reload_successful{flag="--good"} 1
-coxswain_config_last_reload_successful{flag="--bad"} 0
-coxswain_keyring_serial{public_key="a+b="} 7
-coxswain_memory_stored_pressure 1
-coxswain_raft_repairing{part="database"} 1
-coxswain_raft_repairing{part="log"} 0
-coxswain_secrets_encryption_keys 0
-)");
-    EXPECT_EQ(old.release, "0.1");
-    ASSERT_TRUE(old.member && old.keyring);
-    EXPECT_TRUE(old.member->lacks_database && !old.member->lacks_log);
-    EXPECT_EQ(old.keyring->serial, 7);
-    EXPECT_EQ(old.keyring->public_key, "a+b=");
-    EXPECT_EQ(old.secret_keys, 0);
-    ASSERT_EQ(old.conditions.size(), 2U);
-    EXPECT_TRUE(old.conditions[0].is(base::ConditionType::kMemory));
-    EXPECT_EQ(old.conditions[1].subject, "--bad");
-}
-
-TEST(Doctor, AMissingMetricOfAnEarlierReleaseIsUnknown) {
-    Facts facts = healthy_facts();
-    facts.members[1].process = status_from_metrics("\ncoxswain_build_info{version=\"1\"} 1\n");
-    EXPECT_FALSE(facts.members[1].process->keyring || facts.members[1].process->secret_keys);
-    EXPECT_TRUE(member_states(facts)[1].is_up) << "or a rollout would skip it";
-    const Diagnosis diagnosis = diagnose(facts);
-    ASSERT_EQ(diagnosis.findings.size(), 1U);
-    EXPECT_EQ(diagnosis.findings[0].check, Check::kUncheckedMember);
-    EXPECT_TRUE(diagnosis.unfinished.at(0).starts_with("the standing conditions of b"));
 }
 
 TEST(Doctor, TheVerdictNamesWhatWasSkipped) {

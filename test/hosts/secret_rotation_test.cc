@@ -36,7 +36,6 @@ class SecretsDatastore {
         int requests = 0;
         SecretsCluster cluster;
         cluster.cluster_key = cluster_key_;
-        cluster.check_members = [this] { return members; };
         cluster.report = [](const std::string&) {};
         cluster.call = [&](const char* path,
                            const std::string& request) -> base::Result<std::string> {
@@ -82,7 +81,6 @@ class SecretsDatastore {
     std::map<std::string, mvccpb::KeyValue> values;
     std::int64_t revision = 1;
     std::int64_t compacted = 0;
-    base::Status members;
 
   private:
     pb::RangeResponse range(const pb::RangeRequest& request) {
@@ -186,14 +184,6 @@ TEST(SecretRotation, LeavesForeignAndCorruptValuesAlone) {
     EXPECT_EQ(store.values[secret_path(1)].value(), "k8s:enc:kms:v2:other:data");
     EXPECT_EQ(store.values[secret_path(9)].value(), secret_path(9));
     EXPECT_EQ(store.keys().mode, KeysMode::kDecrypting);
-}
-
-TEST(SecretRotation, AnOlderMemberPreventsEnabling) {
-    SecretsDatastore store;
-    store.members = base::unavailable("too old");
-    const std::int64_t before = store.revision;
-    EXPECT_FALSE(store.run(SecretsChange::kEnable));
-    EXPECT_EQ(store.revision, before);
 }
 
 }  // namespace
