@@ -48,19 +48,14 @@ struct ContinueToken {
 std::string encode_token(const ContinueToken& token) {
     boost::json::object json{
         {"v", "meta.k8s.io/v1"}, {"rv", token.revision}, {"start", token.start}};
-    // With a length divisible by 3, base64 has no padding. Earlier releases reject a token whose
-    // padding is missing, and kube-apiserver one that has any.
-    std::string text = boost::json::serialize(json);
-    text.resize((text.size() + 2) / 3 * 3, ' ');
-    return base::base64url_encode(text);
+    return base::base64url_encode(boost::json::serialize(json));
 }
 
 base::Result<ContinueToken> decode_token(const std::string& text) {
     const auto bad = [] {
         return api::bad_request("continue key is not valid: illegal base64 or JSON");
     };
-    auto bytes = base::base64url_decode(text);
-    if (!bytes) bytes = base::base64_decode(text);
+    const auto bytes = base::base64url_decode(text);
     if (!bytes) return bad();
     const auto json = api::parse_json(*bytes, api::Budget()).value_or(nullptr);
     if (!json.is_object()) return bad();

@@ -162,14 +162,8 @@ class LocalVolumes final : public api::Controller {
         if (node != nullptr)
             for (const auto& [key, value] : node->metadata().annotations())
                 if (key.starts_with(api::kVolumeAnnotation)) changes[key] = nullptr;
-        auto volumes = volumes_.by_index(kByLocalNode, name);
-        // The newest first, because a worker of an earlier release never responds to kKeepVolume.
-        std::ranges::sort(volumes, std::greater(), [](const auto& one) {
-            const auto& meta = api::meta_of(*one);
-            return std::pair(meta.creationtimestamp().seconds(), std::string_view(meta.name()));
-        });
         std::map<std::string_view, std::size_t> requests;
-        for (const auto& object : volumes) {
+        for (const auto& object : volumes_.by_index(kByLocalNode, name)) {
             const auto& volume = api::as<Volume>(*object);
             const std::string key = std::string(api::kVolumeAnnotation) + volume.metadata().name();
             const std::string_view state = node ? api::annotation(*node, key) : std::string_view();

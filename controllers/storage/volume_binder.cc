@@ -145,21 +145,11 @@ class VolumeBinder final : public api::Controller {
     }
 
     // With delayed binding only the scheduler chooses among unreserved PVs, because it knows the
-    // node. The scheduler of an older member sets selected-node instead, even if the class has no
-    // provisioner; that PVC gets a PV that the node can reach.
+    // node.
     std::vector<VolumePtr> candidates(const Claim& claim, const StorageClass* delayed) const {
-        if (delayed == nullptr) return api::Informer::all_as<Volume>(volumes_.list());
-        const auto node =
-            nodes_.get_as<Node>(std::string(api::annotation(claim, api::kSelectedNode)));
-        if (node == nullptr || !external_provisioner(delayed->provisioner()).empty())
-            return api::Informer::all_as<Volume>(
-                volumes_.by_index(kByClaimRef, api::key_of(claim)));
-        auto out = api::Informer::all_as<Volume>(volumes_.list());
-        std::erase_if(out, [&](const VolumePtr& volume) {
-            const auto& affinity = volume->spec().nodeaffinity();
-            return affinity.has_required() && !api::matches_node(affinity.required(), *node);
-        });
-        return out;
+        return api::Informer::all_as<Volume>(
+            delayed == nullptr ? volumes_.list()
+                               : volumes_.by_index(kByClaimRef, api::key_of(claim)));
     }
 
     // Prefers the fewest access modes, then the smallest size.

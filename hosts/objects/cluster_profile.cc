@@ -27,8 +27,7 @@ constexpr const char* kSecretPath = "/api/v1/namespaces/kube-system/secrets/coxs
 constexpr const char* kJoiningWorkers = "system:bootstrappers:coxswain:workers";
 
 // Each of these maps the paths of objects to the objects.
-// kube-proxy and flannel use the node's certificate, and read what their pods could. So does the
-// CoreDNS of an earlier release.
+// kube-proxy and flannel use the node's certificate, and read what their pods could.
 constexpr const char* kWorkerPermissions = R"(
 /apis/rbac.authorization.k8s.io/v1/clusterroles/coxswain:workers:
   kind: ClusterRole

@@ -114,8 +114,6 @@ std::string worker_config_text(WorkerConfig config) {
     std::string out;
     for (const SettingDeclaration& setting : table.all()) {
         Texts values = setting.value.show();
-        // So that an earlier release can read the file.
-        if (values.empty() && (setting.name == "labels" || setting.name == "taints")) continue;
         if (values.empty() && !setting.value.is_list()) values = {""};
         for (std::string& value : values)
             value = api::json_quote(value);

@@ -182,31 +182,6 @@ TEST_F(VolumeBinderTest, ASelectedNodeMeansProvisioningNotAnyFreeVolume) {
     });
 }
 
-TEST_F(VolumeBinderTest, ANodeSelectedByAnOlderSchedulerGetsAVolumeThatItCanReach) {
-    test::on_loop(loop_, [this]() -> base::Awaitable<void> {
-        co_await begin();
-        co_await create("{apiVersion: v1, kind: Node, metadata: {name: n1, labels: {at: near}}}");
-        co_await add_class(
-            "local",
-            "provisioner: kubernetes.io/no-provisioner, volumeBindingMode: WaitForFirstConsumer");
-        for (const char* place : {"far", "near"}) {
-            co_await add_volume(
-                place,
-                fmt::format("local: {{path: /a}}, storageClassName: local, nodeAffinity: "
-                            "{{required: {{nodeSelectorTerms: [{{matchExpressions: [{{key: at, "
-                            "operator: In, values: [{}]}}]}}]}}}}",
-                            place),
-                "");
-            co_await expect_phase<Volume>(place, "Available");
-        }
-        co_await add_claim("data", "storageClassName: local",
-                           "annotations: {volume.kubernetes.io/selected-node: n1}");
-        co_await expect_phase<Claim>("default/data", "Bound");
-        EXPECT_EQ(find<Claim>("default/data")->spec().volumename(), "near");
-        co_await stop();
-    });
-}
-
 TEST_F(VolumeBinderTest, AMigratedVolumeIsExpandedByItsDriver) {
     test::on_loop(loop_, [this]() -> base::Awaitable<void> {
         co_await begin();

@@ -111,17 +111,16 @@ def paging_options_and_tokens_are_upstreams():
         body = api.expect(200, "GET", f"{roles}?{query}")
         return [item["metadata"]["name"] for item in body["items"]], body["metadata"]
 
-    def token(revision, start, encode=lambda text: base64.urlsafe_b64encode(text).rstrip(b"=")):
+    def token(revision, start):
         text = json.dumps({"v": "meta.k8s.io/v1", "rv": revision, "start": start})
-        return urllib.parse.quote(encode(text.encode()))
+        return urllib.parse.quote(base64.urlsafe_b64encode(text.encode()).rstrip(b"="))
 
     _, first = get("limit=1")
     revision = int(first["resourceVersion"])
     equal(get("continue=" + first["continue"])[0], names[1:])
-    equal("=" not in first["continue"] and len(first["continue"]) % 4 == 0, True, "it needs no padding")
+    equal("=" not in first["continue"], True, "kube-apiserver rejects padding")
     for start in ("/a\0", "/aa", "/aaa"):
         equal(get("continue=" + token(revision, start))[0], names[1:], "kube-apiserver's token")
-        equal(get("continue=" + token(revision, start[1:], base64.b64encode))[0], names[1:], "an earlier release's")
     api.expect(504, "GET", f"{roles}?continue={token(revision + 10**6, 'b')}")
     for query in ("resourceVersion=0&limit=1", "limit=-1"):
         equal(get(query)[0], names, query)
