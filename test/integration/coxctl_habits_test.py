@@ -234,29 +234,23 @@ def flags_stand_anywhere() -> None:
     for line in (
         f"get --endpoints {at} user:1",
         f"--endpoints={at} --prefix get user:1",
-        f"get user:1 --endpoints {at} {other}",
-        f"get --endpoints {at} {other} user:1",
-        f"get --endpoints {at} {other} -- user:1",
+        f"get --endpoints {at},{other} -- user:1",
         f"--endpoints {at} --endpoints {other} get user:1",
-        f"get --endpoints [{at},{other}] user:1",
         f"get user:1 --cluster= --endpoints {at}",
     ):
         equal(run(COXCTL, *line.split()), "user:1\none\n", line)
-    equal(len(json.loads(run(COXCTL, "status", "--endpoints", at, other, "-ojson"))["members"]), 2)
-    equal(run(COXCTL, "list", "--endpoints", at, other), coxctl("list"))
+    equal(len(json.loads(run(COXCTL, "status", "--endpoints", f"{at},{other}", "-ojson"))["members"]), 2)
+    rejected(run(COXCTL, "status", "--endpoints", at, other, check=False), "unexpected argument")
     for key in "cache.user:1", "cache.user:5", "cache.user:9":
         coxctl("put", key, "")
     equal(run(COXCTL, "del", f"--endpoints={at}", "cache.user:1", "cache.user:9"), "2\n")
     equal(run(COXCTL, "list", "--endpoints", at, "cache.user:9"), "cache.user:9\n")
-    rejected(run(COXCTL, "del", "--endpoints", at, "10.0.0.1:80", "z", check=False), "may be an address or a key")
-    equal(run(COXCTL, "del", "--endpoints", at, "--", "10.0.0.1:80", "10.0.0.9:80"), "0\n")
+    equal(run(COXCTL, "del", "--endpoints", at, "10.0.0.1:80", "10.0.0.9:80"), "0\n")
     rejected(coxctl("put", "a", "b", "c", "d", check=False), 'unexpected argument "c"')
-    # The second endpoint is not the end of a range.
-    equal(run(COXCTL, "del", "0", "--endpoints", at, f"localhost:{free_port()}"), "1\n")
-    equal(run(COXCTL, "put", "--endpoints", at, other, "a:1", "b:2"), "OK\n")
+    equal(run(COXCTL, "put", "--endpoints", at, "a:1", "b:2"), "OK\n")
     equal(run(COXCTL, "put", "--endpoints", at, "svc/127.0.0.1:80", "up"), "OK\n")
     equal(run(COXCTL, "get", "--endpoints", at, "svc/127.0.0.1:80", "--print-value-only"), "up\n")
-    contains(coxctl("txn", "--then", "put t1 [a,b]", "put t2 2", "--if", "a:1 = b:2"), "SUCCESS")
+    contains(coxctl("txn", "--then", "put t1 [a,b]", "--then", "put t2 2", "--if", "a:1 = b:2"), "SUCCESS")
     equal(coxctl("get", "t1", "t3", "--print-value-only"), "[a,b]\n2\n")
     contains(run(COXCTL, "-o", "json", "member", "--endpoints", at, "list"), '"name":"store"')
     for value in ("++", "status", "-5", "-----BEGIN", "- item"):
