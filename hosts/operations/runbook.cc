@@ -210,7 +210,6 @@ RunbookPage lost_majority(const RunbookFacts& facts) {
     std::ranges::transform(facts.voters, names.begin(), label);
     RunbookPage page;
     page.name = "lost-quorum";
-    page.former_name = "lost-majority";
     page.title = "Quorum is permanently lost, and at least one node survives";
     page.signs = fmt::format(
         "kubectl times out or reports `the datastore has no leader`. A quorum needs {} of the "
@@ -408,7 +407,6 @@ RunbookPage full_disk(const RunbookFacts& facts) {
 RunbookPage ended_certificates(const RunbookFacts& facts) {
     RunbookPage page;
     page.name = "expired-certificates";
-    page.former_name = "ended-certificates";
     page.title = "Certificates have expired";
     page.signs =
         "Clients report `certificate has expired`. Running nodes renew their certificates "
@@ -425,7 +423,6 @@ RunbookPage ended_certificates(const RunbookFacts& facts) {
 RunbookPage damage(const RunbookFacts& facts) {
     RunbookPage page;
     page.name = "corruption";
-    page.former_name = "damage";
     page.title = "A control-plane node reports data corruption";
     page.signs = "The node's log reports `corrupt`.";
     if (facts.voters.size() > 2) {
@@ -532,8 +529,7 @@ std::vector<RunbookPage> runbook(const RunbookFacts& facts) {
         out.push_back(page(facts));
     // The loss of the only voter is the loss of the quorum, and of all control-plane nodes.
     if (facts.voters.size() == 1)
-        out.at(next_recovery).aliases = {"lost-" + facts.voters.front().name, "lost-quorum",
-                                         "lost-majority"};
+        out.at(next_recovery).aliases = {"lost-" + facts.voters.front().name, "lost-quorum"};
     return out;
 }
 

@@ -48,8 +48,6 @@ struct RunbookPage {
     std::vector<RunbookStep> steps;
     std::string after;
     std::vector<std::string> aliases;  // other names that select this page
-    // If the page was renamed. It selects the page too, and is the `name` that scripts get in JSON.
-    std::string former_name;
 };
 
 std::vector<RunbookPage> runbook(const RunbookFacts& facts);

@@ -50,7 +50,7 @@ def logs_its_clock(host: LabHost, after: int) -> None:
 
 def rejects_changes(host: LabHost) -> None:
     before = revocations()
-    for command in "revoke user bob", "revoke keys", "kubeconfig create --user bob", "certs renew --authority":
+    for command in "revoke user bob", "revoke keys", "kubeconfig create --user bob", "certs renew --rotate-ca":
         host.fails(*command.split(), reason=OUTVOTED)
     equal(revocations(), before)
 

@@ -59,7 +59,7 @@ def bad_input_changes_nothing() -> None:
 
 
 def settings_and_files_reach_all_nodes_and_overrides_stay() -> None:
-    a.coxctl("token", "create", "--node")
+    a.coxctl("token", "create", "--kubeadm")
     c.config.write_text(c.config.read_text() + "# Mine.\nevent-ttl: 3h\n")
     (ROOT / "tokens.csv").write_text(f"{TOKEN},alice,1\n")
     a.coxctl("move-leader", "b")
@@ -132,7 +132,7 @@ def a_killed_rollout_continues() -> None:
 
 
 def key_changes_share_the_lock_and_resume_on_another_node() -> None:
-    commands = ("secrets", "rotate"), ("certs", "renew", "--authority"), ("leave",)
+    commands = ("secrets", "rotate"), ("certs", "renew", "--rotate-ca"), ("leave",)
     keyring = (a.dir / "keyring").read_bytes()
     for command, plan in zip(commands, ("with a new key", "create new CAs", "remove member"), strict=True):
         contains(a.coxctl(*command, "--dry-run"), plan)
@@ -229,7 +229,7 @@ def a_full_quota_can_be_raised_and_workers_follow_a_new_address() -> None:
     node, file = LoopbackHost("e", 15), ROOT / "quota.yaml"
     start([node], "--set=quota-backend-bytes: 2000000")
     node.coxctl("addons", "install", "kube-proxy", "--image-repository=example.test")
-    node.coxctl("token", "create", "--node")
+    node.coxctl("token", "create", "--kubeadm")
     eventually("it is full", lambda: "exceeded" in node.coxctl("put", "k", os.urandom(60_000).hex(), check=False)[1])
     node.fails("restart", "--all", reason="also raise quota-backend-bytes")
     file.write_text(node.coxctl("config", "get").replace("2000000", "2000000000"))

@@ -50,7 +50,7 @@ def check_no_plaintext(snapshot):
 
 
 def a_new_cluster_never_stores_plaintext():
-    a.coxctl("init", *a.where, "--masters", 1, "--set", "shutdown-delay-duration: 0s")
+    a.coxctl("init", *a.where, "--control-plane-nodes", 1, "--set", "shutdown-delay-duration: 0s")
     create_secrets(a, *(f"s{i}" for i in range(70)))
     check_no_plaintext(snapshot_of(a))
     check_all_use_the_current_key(a)
@@ -70,7 +70,7 @@ def restart_and_join_check_every_file_before_they_change_anything():
     for flag, text in files.items():
         (ROOT / flag).write_text(text)
     settings = [*(f"{flag}: {ROOT / flag}" for flag in files), "shutdown-delay-duration: 0s"]
-    first.coxctl("init", *first.where, "--masters", 1, *(word for line in settings for word in ("--set", line)))
+    first.coxctl("init", *first.where, "--control-plane-nodes", 1, *(word for line in settings for word in ("--set", line)))
     pid = (first.dir / "state/pid").read_text()
     for flag, old, new, reason in (
         ("encryption-provider-config", secret, secret[4:], "not of the expected length"),
@@ -139,14 +139,14 @@ def a_promoted_standby_has_the_keys():
     eventually("the standby catches up", lambda: b.coxctl(*last).strip())
     a.kill()
     c.kill()
-    b.coxctl("standby", "promote", "--force", "--masters", 1)
+    b.coxctl("standby", "promote", "--force", "--control-plane-nodes", 1)
     check_secrets(b)
     b.kill()
 
 
 def an_older_snapshot_needs_only_the_cluster_key():
     del names[-2:]
-    d.coxctl("restore", ROOT / "interrupted.db", "--cluster-key", a.dir / "cluster.key", *d.where, "--masters", 1)
+    d.coxctl("restore", ROOT / "interrupted.db", "--cluster-key", a.dir / "cluster.key", *d.where, "--control-plane-nodes", 1)
     check_secrets(d)
     d.coxctl("secrets", "rotate")
     check_all_use_the_current_key(d)

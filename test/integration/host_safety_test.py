@@ -35,7 +35,7 @@ WHERE = [
     "m1",
     "--address",
     "127.0.0.1",
-    "--masters",
+    "--control-plane-nodes",
     1,
     "--api-port",
     api,
@@ -190,7 +190,7 @@ def a_restore_never_reuses_revisions():
         return int(admin("create", "configmap", os.urandom(4).hex(), "-o", "jsonpath={.metadata.resourceVersion}"))
 
     key = (host / "cluster.key").read_text().strip()
-    coxctl("recover", "--force", "--masters", 1)
+    coxctl("recover", "--force", "--control-plane-nodes", 1)
     seen = max(next_revision() for _ in range(5))
     coxctl("leave", "--delete-cluster")
     shutil.rmtree(host)

@@ -81,7 +81,7 @@ COMMANDS = [
     "upgrade --kubernetes 1.37",
     "revoke user ann",
     "secrets rotate",
-    "certs renew --authority",
+    "certs renew --rotate-ca",
     RESTORE,
     "recover",
     "revoke keys",
@@ -312,7 +312,7 @@ class Sequence(Mistakes):
             here, lost = standby, [node for node in nodes if node is not standby]
         cut = pick.randint(0, len(lost))
         events: list[str | list[LabHost]] = [group for group in (lost[:cut], lost[cut:]) if group]
-        events += pick.sample(["restart", "revoke keys", "certs renew --authority", "secrets rotate"], 2)
+        events += pick.sample(["restart", "revoke keys", "certs renew --rotate-ca", "secrets rotate"], 2)
         pick.shuffle(events)
         print(f"# {here.name}: {way}, then", [e if isinstance(e, str) else [n.name for n in e] for e in events])
         self.replace_cluster(here, lost, way if lost else "restore")

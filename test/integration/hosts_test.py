@@ -130,7 +130,7 @@ def certificates_renew_themselves_under_load():
     """Old ones have ended several times over when this is done, the authority's, too."""
     def shown():
         rows = json.loads(a.coxctl("certs", "status", "-o", "json"))["certificates"]
-        return {r["name"] for r in rows if r["what"] == "authority of masters"}
+        return {r["name"] for r in rows if r["what"] == "cluster CA"}
     first, errors, done = shown(), [], 0
     until = time.monotonic() + minutes * 60
     while time.monotonic() < until or (first & shown() and time.monotonic() < until + 60):
@@ -185,7 +185,7 @@ def alerts_name_what_is_measured():
 
 def an_authority_is_replaced_by_hand():
     before = (b.dir / "ca.crt").read_text()
-    contains(a.coxctl("certs", "renew", "--authority", "--add-name", "api.example"), "/master.pem")
+    contains(a.coxctl("certs", "renew", "--rotate-ca", "--add-name", "api.example"), "/master.pem")
     eventually("b follows", lambda: (b.dir / "ca.crt").read_text() == (a.dir / "ca.crt").read_text() != before)
     contains(run("openssl", "x509", "-in", a.dir / "master.pem", "-noout", "-ext", "subjectAltName"), "DNS:api.example")
 
@@ -270,7 +270,7 @@ def the_last_master_goes_on_alone():
     a.kill(), b.kill()
     code, out = a.coxctl("leave", check=False)
     contains(out, "--force removes this node")
-    line = follow(page(d, "lost-majority"), {"the surviving node": [d], OLD_HOSTS: [a, b], "each of 2 other hosts": []})
+    line = follow(page(d, "lost-quorum"), {"the surviving node": [d], OLD_HOSTS: [a, b], "each of 2 other hosts": []})
     equal(len(members(d)), 1)
     contains(d.kubectl("get", "configmaps"), "before-the-loss")
     contains(d.coxctl("get", "in-the-log"), "only")
@@ -332,7 +332,7 @@ def a_master_finds_damage():
     content[len(content.rstrip(b"\0")) // 2] ^= 0x5A
     log.write_bytes(content)
     d.coxctl("start")
-    follow(page(d, "damage"), {"the affected node": [d]})
+    follow(page(d, "corruption"), {"the affected node": [d]})
     hashes = [m["hash"] for m in json.loads(d.coxctl("hash", "-o", "json"))["members"]]
     equal((len(hashes), len(set(hashes))), (3, 1), hashes)
 
@@ -341,14 +341,13 @@ def certificates_have_ended():
     def refusal():
         return kubectl("get", "namespaces", config=str(ROOT / "old.kubeconfig"), check=False)[1]
     eventually("an old copy is good no more", lambda: "expired" in refusal() or "Unauthorized" in refusal())
-    follow(page(b, "ended-certificates"))
+    follow(page(b, "expired-certificates"))
     contains(b.kubectl("get", "namespaces"), "default")
 
 
 def the_runbook_has_all_pages():
     contains(b.coxctl("runbook"), "coxctl recover")
-    for name, former in {"lost-quorum": "lost-majority", "corruption": "damage"}.items():
-        equal(b.coxctl("runbook", former), b.coxctl("runbook", name))
+    for name in "lost-quorum", "corruption":
         contains(b.coxctl("__complete", "runbook", ""), name + "\t")
     contains(b.coxctl("__complete", "token", "create", "--replace", ""), b.name + "\t")
     contains(b.coxctl("runbook", "nothing", check=False)[1], "no such runbook page: nothing")
@@ -374,7 +373,7 @@ def a_standby_takes_the_place_of_a_cluster_that_is_gone():
     lag = json.loads(e.coxctl("standby", "status", "-o", "json"))
     equal((lag["cluster_answers"], lag["revisions_behind"] < 10, "milliseconds_behind" in lag), (True, True, True), lag)
     contains(e.coxctl("get", "load"), "load")
-    b.coxctl("certs", "renew", "--authority")  # so that it outlasts the 30 s without a quorum below
+    b.coxctl("certs", "renew", "--rotate-ca")  # so that it outlasts the 30 s without a quorum below
     code, out = e.coxctl("standby", "promote", check=False)
     contains(out, "has quorum")
     b.kill()

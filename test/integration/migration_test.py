@@ -351,7 +351,7 @@ def the_offline_form_gives_a_whole_cluster():
     is_rejected(init.replace("/etc/kubernetes", str(other)), "does not belong to the cluster")
     equal(file_of(first, "/etc/coxswain").exists(), False)
     second.run(*first.run("bash", "-ec", init).splitlines()[-1].split())
-    second.run("coxctl", "certs", "renew", "--authority")
+    second.run("coxctl", "certs", "renew", "--rotate-ca")
     first.run("coxctl", "leave", "--force", "--delete-cluster")
     second.run("coxctl", "recover", "--force")
     nothing_is_lost()

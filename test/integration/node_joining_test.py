@@ -92,7 +92,7 @@ def kube_proxy_finds_the_api():
 
 def another_token_leaves_changed_settings_alone():
     admin("patch", "configmap", "kubelet-config", "-n", "kube-system", "-p", '{"data": {"kubelet": "mine"}}')
-    coxctl("token", "create", "--node")
+    coxctl("token", "create", "--kubeadm")
     equal(admin("get", "configmap", "kubelet-config", "-n", "kube-system", "-o", "jsonpath={.data.kubelet}"), "mine")
 
 
@@ -105,6 +105,6 @@ def a_token_is_what_its_secret_says():
 
 atexit.register(coxctl, "stop", check=False)
 coxctl("init", "--name", "m", "--address", "127.0.0.1", *(f"--{port}-port={free_port()}" for port in ("api", "client", "peer")), "--set", "service-cluster-ip-range: 10.50.0.0/16")
-address, token, digest = re.fullmatch(r"kubeadm join (\S+) --token (\S+) --discovery-token-ca-cert-hash (\S+)\n", coxctl("token", "create", "--node")).groups()
+address, token, digest = re.fullmatch(r"kubeadm join (\S+) --token (\S+) --discovery-token-ca-cert-hash (\S+)\n", coxctl("token", "create", "--kubeadm")).groups()
 main([a_host_finds_out_whom_to_believe, the_token_reads_the_settings_and_little_else, a_kubelet_gets_a_certificate_and_renews_it, it_registers_and_gets_a_pod_for_its_device,
       kube_proxy_finds_the_api, another_token_leaves_changed_settings_alone, a_token_is_what_its_secret_says])

@@ -94,7 +94,7 @@ def each_command_has_a_manual_page():
 
 
 def init_makes_a_master_of_what_is_installed():
-    contains(machine.run("coxctl init --masters 1", errors=True), "export KUBECONFIG=/etc/coxswain/admin.kubeconfig")
+    contains(machine.run("coxctl init --control-plane-nodes 1", errors=True), "export KUBECONFIG=/etc/coxswain/admin.kubeconfig")
     equal(len(master()), 1)
     equal(machine.run("ls /etc/systemd/system/coxswain.service", check=False)[0] != 0, True, "a unit beside the package's")
     machine.run("coxctl put greeting hello")

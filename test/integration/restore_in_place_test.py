@@ -137,7 +137,7 @@ def writes_after_an_interruption_are_saved_too() -> None:
     other = next(b.state.glob("before-restore-*.db"))
     output = a.fails(*RESTORE, other, reason="that restore was of another snapshot")
     contains(a.kubectl("get", "configmap", "written-meanwhile", check=False)[1], "NotFound")
-    contains(c.coxctl("certs", "renew", "--authority", "--dry-run"), "added-meanwhile.test")
+    contains(c.coxctl("certs", "renew", "--rotate-ca", "--dry-run"), "added-meanwhile.test")
     a.coxctl(*RESTORE, re.search("saved the current data in (.*)", output)[1])
     a.kubectl("get", "configmap", "written-meanwhile")
 

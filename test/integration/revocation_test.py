@@ -76,14 +76,14 @@ def tokens_are_listed_and_deleted():
     a.coxctl(
         "init",
         *a.where,
-        "--masters=1",
+        "--control-plane-nodes=1",
         "--set",
         "shutdown-delay-duration: 0s",
         "--set",
         "trusted-ca-file: " + STORE_CA[0],
     )
     (ROOT / "first-ca.crt").write_text(a.read("ca.crt"))
-    join, worker = (a.coxctl("token", "create", flag).split() for flag in ("--uses=2", "--node"))
+    join, worker = (a.coxctl("token", "create", flag).split() for flag in ("--uses=2", "--kubeadm"))
     listed = json.loads(a.coxctl("token", "list", "-o", "json"))["tokens"]
     equal([(t["id"], t.get("usesLeft")) for t in listed], [(join[4][:6], 2), (worker[4][:6], None)])
     responds(a, 403, worker[4])

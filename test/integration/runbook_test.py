@@ -157,7 +157,7 @@ class Operator:
         self.save(first)
         status = json.loads(first.coxctl("status", "-o", "json"))
         self.placeholders["REVISION"] = str(status["members"][0]["revision"])
-        for page in "full-disk", "ended-certificates", "leaked-kubeconfig", "old-ca", "worker-credentials", "damage":
+        for page in "full-disk", "expired-certificates", "leaked-kubeconfig", "old-ca", "worker-credentials", "corruption":
             self.follow(page, {AFFECTED: [last]})
         last.start_again()  # without a quorum of other voters, the page stops it
         self.placeholders |= {"NAME": last.name, "SNAPSHOT": f"{len(self.voters)}-after-the-theft.db"}
@@ -223,7 +223,7 @@ def two_voters_with_a_vip_lose_either_one() -> None:
     operator.recover("lost-m2", {OLD_HOSTS: [r1]})
     crash(m1)
     operator.voters = [m2, m1]
-    operator.recover("lost-majority", {SURVIVOR: [m2], OLD_HOSTS: [m1, r1]})
+    operator.recover("lost-quorum", {SURVIVOR: [m2], OLD_HOSTS: [m1, r1]})
 
 
 def they_are_restored_and_then_move_to_the_site_of_their_standby() -> None:
@@ -263,7 +263,7 @@ def they_lose_the_quorum_and_then_all_nodes() -> None:
     survivor = m5 if code != 0 and "m5 has more recent data" in output else m4
     others = [host for host in NODES[:5] if host is not survivor]
     operator.voters = [survivor, *others]
-    operator.recover("lost-majority", {SURVIVOR: [survivor], OLD_HOSTS: others})
+    operator.recover("lost-quorum", {SURVIVOR: [survivor], OLD_HOSTS: others})
     operator.placeholders["SNAPSHOT"] = "five.db"
     lose(*operator.voters)
     operator.recover("lost-all", {NEW_HOST: [survivor]})
@@ -279,7 +279,7 @@ def a_stopped_node_prints_the_same_members() -> None:
     last.coxctl("stop")
     equal(last.coxctl("runbook"), before)
     crash(*operator.voters)
-    contains(last.coxctl("runbook", "lost-majority"), "A quorum needs 3 of the voters https://")
+    contains(last.coxctl("runbook", "lost-quorum"), "A quorum needs 3 of the voters https://")
 
 
 SLOW = [

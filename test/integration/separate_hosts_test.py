@@ -187,7 +187,7 @@ def processes_join_a_control_plane_node() -> None:
             machine.stop(role)
     (ctl1.disk / "tokens.csv").write_text("secret,carol,1,system:masters\n")
     (ctl1.disk / "spec.yaml").write_text("token-auth-file: $FILES/tokens.csv\n")
-    ctl1.shell("coxctl init --masters 1 --config spec.yaml")
+    ctl1.shell("coxctl init --control-plane-nodes 1 --config spec.yaml")
     line = ctl1.shell(f"coxctl separate issue apiserver --address {api1.address} --install-dir /etc/api --to api")
     scp(ctl1, "api", f"{api1.address}:/etc/api")
     api1.serve(line.strip())

@@ -309,7 +309,7 @@ void add_run_command(CLI::App* cluster) {
         "run",
         "Run the command after -- with KUBECONFIG set to a temporary cluster, and return its exit "
         "code.");
-    auto* from = app->add_option("--from,--cluster", flags.original,
+    auto* from = app->add_option("--from", flags.original,
                                  "Clone the running or stopped cluster in this directory.")
                      ->check(CLI::ExistingDirectory);
     for (CLI::Option* option : add_creation_flags(app, flags))

@@ -98,14 +98,14 @@ base::Result<std::vector<Row>> local_certificates() {
     if (cluster.insecure()) return out;
     std::vector<std::pair<const char*, std::string>> files;
     for (const ClusterMember& member : cluster.members())
-        files.emplace_back("master", member.name);
+        files.emplace_back("control-plane node", member.name);
     for (const ClusterProcess& process : cluster.processes())
         if (!process.lease.empty()) files.emplace_back("component", process.name);
     files.insert(files.end(), {{"administrator", "kubernetes-admin"}, {"datastore client", "admin"}});
     // It is missing if the members' settings name another one.
     if (base::read_file(cluster.pki("kubelet-client.crt")))
         files.emplace_back("kubelet client", "kubelet-client");
-    files.insert(files.end(), {{"authority of masters", "ca"}, {"authority of users", "users-ca"}});
+    files.insert(files.end(), {{"cluster CA", "ca"}, {"user CA", "users-ca"}});
     for (const auto& [what, name] : files) {
         const std::string file = cluster.pki(name + ".crt");
         TRY(const std::string pem, base::read_file(file));
@@ -119,7 +119,7 @@ base::Result<std::vector<Row>> host_certificates() {
     std::vector<Row> out;
     const hosts::HostFiles& files = host.files();
     TRY(const std::string master, base::read_file(files.master()));
-    TRY_VOID(add_row("master", files.master(), master, &out));
+    TRY_VOID(add_row("control-plane node", files.master(), master, &out));
     TRY(const api::Kubeconfig admin, api::read_kubeconfig(files.kubeconfig()));
     TRY_VOID(add_row("administrator", files.kubeconfig(),
                      admin.client.tls.value_or(net::ClientTls()).certificate.pem, &out));
@@ -149,11 +149,11 @@ base::Result<std::vector<Row>> host_certificates() {
     };
     for (const auto& a : keyring.masters)
         if (is_in_use(keyring.masters, a))
-            TRY_VOID(add_row("authority of masters", files.authority(), a.pair.certificate, &out));
+            TRY_VOID(add_row("cluster CA", files.authority(), a.pair.certificate, &out));
     for (const auto& a : keyring.users)
         if (is_in_use(keyring.users, a))
             TRY_VOID(
-                add_row("authority of users", files.users_authority(), a.pair.certificate, &out));
+                add_row("user CA", files.users_authority(), a.pair.certificate, &out));
     return out;
 }
 
@@ -165,16 +165,10 @@ base::Status certs_status() {
                24;
     };
     Table table({"WHAT", "NAME", "ENDS", "DAYS", "FILE"});
-    // Scripts compare the JSON values, so only the table has the usual terms.
-    const auto role = [](std::string_view what) -> std::string_view {
-        if (what == "authority of masters") return "cluster CA";
-        if (what == "authority of users") return "user CA";
-        return what == "master" ? "control-plane node" : what;
-    };
     json::array list;
     for (const auto& row : rows) {
         const std::string end = utc_text(row.info.not_after);
-        table.add(role(row.what), row.info.common_name, end, days(row), row.file);
+        table.add(row.what, row.info.common_name, end, days(row), row.file);
         list.push_back(json::object{{"what", row.what},
                                     {"name", row.info.common_name},
                                     {"ends", end},
@@ -337,18 +331,18 @@ void add_host_admin_commands(CLI::App& app) {
         ->excludes("--replace");
     create
         ->add_flag(
-            "--kubeadm,--node", flags.node,
+            "--kubeadm", flags.node,
             "Create a bootstrap token with which any number of worker nodes can run kubeadm join.")
         ->excludes("--replace", "--standby", "--uses");
     create
         ->add_flag("--worker", flags.worker,
                    "Create a token with which any number of workers can run coxctl join. It grants "
                    "only a node's permissions.")
-        ->excludes("--replace", "--standby", "--uses", "--node");
+        ->excludes("--replace", "--standby", "--uses", "--kubeadm");
     create
         ->add_flag("--arbiter", flags.arbiter,
                    "Create a token for an arbiter, a small host that only votes in the datastore.")
-        ->excludes("--standby", "--node", "--worker");
+        ->excludes("--standby", "--kubeadm", "--worker");
 
     auto* certs =
         add_group(app, "certs", "Inspect and renew the certificates of this control-plane node.");
@@ -360,7 +354,7 @@ void add_host_admin_commands(CLI::App& app) {
                      "Renew this node's certificates now. A running control plane also renews "
                      "them automatically.",
                      certs_renew);
-    renew->add_flag("--rotate-ca,--authority", flags.authority,
+    renew->add_flag("--rotate-ca", flags.authority,
                     "Also rotate the cluster's CAs. The old CAs stay trusted until they expire, or "
                     "until coxctl revoke old-cas.");
     add_list(renew, "--add-name", flags.names,

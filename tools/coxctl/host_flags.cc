@@ -91,7 +91,7 @@ void add_join_options(CLI::App* sub, JoinOptions* o) {
 }
 
 void add_masters_option(CLI::App* command, int* masters) {
-    add_number(command, "--control-plane-nodes,--masters", *masters,
+    add_number(command, "--control-plane-nodes", *masters,
                "Planned number of control-plane nodes, including this one. The printed join token "
                "admits the others. With --worker, it is printed only if this flag is given.",
                1, 99);

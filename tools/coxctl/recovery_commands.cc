@@ -136,7 +136,7 @@ void add_recovery_commands(CLI::App& app) {
     again
         ->add_flag("--in-place", is_in_place,
                    "Replace the data on all nodes of this running cluster, after saving it.")
-        ->excludes("--drill", "--worker", "--masters", "--name", "--address", "--state-dir", "--api-port", "--client-port",
+        ->excludes("--drill", "--worker", "--control-plane-nodes", "--name", "--address", "--state-dir", "--api-port", "--client-port",
                    "--peer-port");
 }
 

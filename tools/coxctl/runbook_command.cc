@@ -103,7 +103,7 @@ json::object to_json(const RunbookPage& page) {
                                      {"prints", step.prints},
                                      {"text", step.text},
                                      {"onlyIf", step.only_if}});
-    return {{"name", page.former_name.empty() ? page.name : page.former_name},
+    return {{"name", page.name},
             {"title", page.title},
             {"symptoms", page.signs},
             {"steps", std::move(steps)},
@@ -116,7 +116,7 @@ base::Status print_runbook(const MasterHost& host, const std::string& wanted) {
     std::string text, names;
     for (const RunbookPage& page : runbook(runbook_facts(host))) {
         names += (names.empty() ? "" : ", ") + page.name;
-        if (!wanted.empty() && wanted != page.name && wanted != page.former_name &&
+        if (!wanted.empty() && wanted != page.name &&
             std::ranges::count(page.aliases, wanted) == 0)
             continue;
         text += (text.empty() ? "" : "\n") + to_text(page);

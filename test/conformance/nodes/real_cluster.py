@@ -74,7 +74,7 @@ class RealCluster(Cluster):
             node.run("ctr", "-n", "k8s.io", "images", "import", DISKS / "images.tar", timeout=300)
 
     def join(self):
-        line = self.masters[0].coxctl("token", "create", "--node").split()
+        line = self.masters[0].coxctl("token", "create", "--kubeadm").split()
         for node in self.workers:
             node.run(*line, "--ignore-preflight-errors=SystemVerification", timeout=200)
             self.connect(node, eventually("it has addresses for pods", lambda: self.field(".spec.podCIDR", "node", node.name)))

@@ -94,7 +94,7 @@ def workers_follow_a_ca_rotation() -> None:
         return {node.sh(f"openssl x509 -noout -issuer -in {STATE}/pki/serving.pem") for node in [*members, worker]}
 
     before = issuers()
-    first.coxctl("certs", "renew", "--authority")
+    first.coxctl("certs", "renew", "--rotate-ca")
     eventually("all have new certificates", lambda: not issuers() & before, 120, 1)
     first.coxctl("revoke", "old-cas", "--force")
     first.serve("rotated", nodeName=worker.name)

@@ -298,7 +298,7 @@ def a_changed_address_and_a_changed_vip() -> None:
     names("coxctl start --address NEW here", c)
     c.coxctl("start", "--address=10.77.0.23")
     cure_all(a)
-    a.coxctl("token", "create", "--node")
+    a.coxctl("token", "create", "--kubeadm")
     contains(a.shell(f"coxctl certs renew --remove-name {VIP}")[1], "cuts off the clients")
     (SHARED / "spec").write_text(a.coxctl("config", "get").replace("10.77.0.9", "10.77.0.8"))
     contains(a.shell(f"coxctl config apply {SHARED}/spec")[1], "cuts off the clients")
