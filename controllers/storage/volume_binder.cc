@@ -24,7 +24,6 @@
 namespace controllers {
 namespace {
 
-using api::core::Node;
 using api::core::Pod;
 using api::storage::StorageClass;
 using ClaimPtr = api::Ptr<Claim>;
@@ -62,7 +61,6 @@ class VolumeBinder final : public api::Controller {
           claims_(informers.of<Claim>()),
           volumes_(informers.of<Volume>()),
           classes_(informers.of<StorageClass>()),
-          nodes_(informers.of<Node>()),
           pods_(informers.of<Pod>()) {
         index_by_claim(pods_);
         index_by_claim_ref(volumes_);
@@ -482,7 +480,6 @@ class VolumeBinder final : public api::Controller {
     api::Informer& claims_;
     api::Informer& volumes_;
     api::Informer& classes_;
-    api::Informer& nodes_;
     api::Informer& pods_;
 
     struct Recycler {

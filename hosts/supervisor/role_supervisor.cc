@@ -145,7 +145,7 @@ struct RunningSupervisor final : RoleSupervisor {
         s->events->warning(*lease, skipped.empty() ? "Crashed" : "Quarantined", message);
         if (skipped.empty()) co_return base::Status();
         // Until the member that takes over knows it too.
-        co_return co_await base::sleep_for(2 * kPollPeriod);
+        co_return co_await base::sleep_for(kIdlePollPeriod + 2 * kPollPeriod);
     }
 
     // Returns how the role's process failed, or "" if it has to start again because its quarantine

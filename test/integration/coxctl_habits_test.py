@@ -230,7 +230,6 @@ def later_flags_of_etcdctl() -> None:
 def flags_stand_anywhere() -> None:
     at, other = store.client, store.client.replace("127.0.0.1", "localhost")
     coxctl("put", "user:1", "one")
-    coxctl("put", "0", "zero")
     for line in (
         f"get --endpoints {at} user:1",
         f"--endpoints={at} --prefix get user:1",

@@ -32,7 +32,7 @@ def a_loaded_cluster_is_saved():
     start_cluster(old)
     etcdctl = old[0].etcdctl
     for i in range(20):
-        coxctl("txn", "--endpoints", endpoints(old), "--then", *[f"put many/{i}/{j} {'v' * 200}" for j in range(100)])
+        coxctl("txn", "--endpoints", endpoints(old), *[f"--then=put many/{i}/{j} {'v' * 200}" for j in range(100)])
     for i in range(5):
         etcdctl("put", "changed", str(i))
     etcdctl("put", "gone", "x")
@@ -245,7 +245,7 @@ def an_etcd_goes_on_with_it_and_back():
     restore([one], token="one")
     one.start().ready()
     one.etcdctl("compaction", str(before["middle"] - 3))
-    coxctl("txn", "--endpoints", endpoints([one]), "--then", "put c 1", f"put b {'L' * 5000}", "put a 1", "del many/0/1")
+    coxctl("txn", "--endpoints", endpoints([one]), *(f"--then={step}" for step in ("put c 1", f"put b {'L' * 5000}", "put a 1", "del many/0/1")))
     one.etcdctl("put", "b", "2")
     coxctl("snapshot", "save", root + "/there", "--endpoints", endpoints([one]))
     told = history(one, before["middle"] - 3)
