@@ -22,6 +22,7 @@ std::string_view take_pem_line(std::string_view* text) {
 
 // A block whose BEGIN line has been read.
 struct OpenBlock {
+    const char* begin = nullptr;
     std::string_view type;
     bool has_headers = false;
     bool is_in_body = false;
@@ -35,12 +36,12 @@ struct OpenBlock {
             has_headers = true;
     }
 
-    std::optional<PemBlock> close(std::string_view end_type) {
+    std::optional<PemBlock> close(std::string_view end_type, const char* end) {
         if (end_type != type || (has_headers && !is_in_body)) return std::nullopt;
         std::erase_if(base64, [](char c) { return c == ' ' || c == '\t' || c == '\r'; });
         auto bytes = base64_decode(base64);
         if (!bytes) return std::nullopt;
-        return PemBlock{std::string(type), has_headers, std::move(*bytes)};
+        return PemBlock{std::string(type), has_headers, std::move(*bytes), {begin, end}};
     }
 };
 
@@ -61,12 +62,12 @@ std::vector<PemBlock> pem_blocks(std::string_view text) {
         if (line.starts_with(kEnd)) {
             // Go takes such a line for a header, and then finds no further block.
             if (open && !open->is_in_body && line.find(':') != std::string_view::npos) break;
-            if (auto block = open && is_complete ? open->close(type_after(kEnd)) : std::nullopt)
+            if (auto block = open && is_complete ? open->close(type_after(kEnd), text.data()) : std::nullopt)
                 out.push_back(std::move(*block));
             open.reset();
         } else if (line.find(kBegin) != std::string_view::npos) {
             open.reset();
-            if (line.rfind(kBegin) == 0 && is_complete) open.emplace().type = type_after(kBegin);
+            if (line.rfind(kBegin) == 0 && is_complete) open = OpenBlock{line.data(), type_after(kBegin)};
         } else if (open) {
             open->add(line);
         }

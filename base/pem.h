@@ -11,6 +11,7 @@ struct PemBlock {
     std::string type;  // "CERTIFICATE"
     bool has_headers = false;
     std::string bytes;
+    std::string_view text;  // in the input, from its BEGIN line through its END line
 };
 
 // The blocks of `text`, in order. Other text and malformed blocks are skipped.

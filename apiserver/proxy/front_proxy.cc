@@ -9,7 +9,9 @@
 #include "api/status.h"
 #include "api/util.h"
 #include "apiserver/cache/stored_object.h"
+#include "base/ascii.h"
 #include "base/file.h"
+#include "base/pem.h"
 #include "kvstore/compare.h"
 
 namespace apiserver {
@@ -111,20 +113,13 @@ base::Task<FrontProxyAuthority> read_or_make(kvstore::Client* store) {
 
 std::string unexpired_certificates(std::string_view all,
                                    std::chrono::system_clock::time_point now) {
-    constexpr std::string_view kBegin = "-----BEGIN CERTIFICATE-----";
-    constexpr std::string_view kEnd = "-----END CERTIFICATE-----";
     std::string out;
-    for (;;) {
-        const auto begin = all.find(kBegin);
-        const auto end = all.find(kEnd, begin);
-        if (end == all.npos) return out;
-        const auto one = all.substr(begin, end + kEnd.size() - begin);
-        if (!ends_within(one, std::chrono::hours(0), now) && out.find(one) == out.npos) {
-            out += one;
-            out += '\n';
-        }
-        all.remove_prefix(end + kEnd.size());
-    }
+    for (const base::PemBlock& block : base::pem_blocks(all))
+        if (const std::string_view one = base::trim(block.text, " \t\r\n");
+            block.type == "CERTIFICATE" && !ends_within(one, std::chrono::hours(0), now) &&
+            out.find(one) == out.npos)
+            out.append(one).append("\n");
+    return out;
 }
 
 std::string FrontProxyAuthority::to_json() const {

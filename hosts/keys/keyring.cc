@@ -7,6 +7,7 @@
 #include <boost/json.hpp>
 
 #include "base/bytes.h"
+#include "base/pem.h"
 #include "base/random.h"
 #include "base/seal.h"
 #include "base/secretbox.h"
@@ -167,11 +168,10 @@ base::Result<bool> renew(Authorities* all, const char* kind, const Lifetimes& li
 
 // A server rejects such a chain when it reloads the file.
 bool has_expired_certificate(std::string_view pem, Clock::time_point now) {
-    constexpr std::string_view kBegin = "-----BEGIN CERTIFICATE-----";
-    for (auto at = pem.find(kBegin); at != pem.npos; at = pem.find(kBegin, at + 1))
-        if (const auto info = net::parse_certificate(pem.substr(at)); info && info->not_after <= now)
-            return true;
-    return false;
+    return std::ranges::any_of(base::pem_blocks(pem), [now](const base::PemBlock& block) {
+        const auto info = net::parse_certificate(block.text);
+        return info && info->not_after <= now;
+    });
 }
 
 std::string chain_of(const Authorities& authorities) {
@@ -282,14 +282,13 @@ std::vector<std::string> expiring_adopted_cas(const Keyring& k, const Lifetimes&
 
 base::Result<Authorities> parse_cas(std::string_view pem) {
     Authorities out;
-    while (!pem.empty()) {
-        const std::string one(pem.substr(0, pem.find("-----BEGIN", pem.find("-----END"))));
-        pem.remove_prefix(one.size());
+    for (const base::PemBlock& block : base::pem_blocks(pem)) {
+        const std::string one(block.text);
         TRY(const auto info, net::parse_certificate(one));
         if (!info.is_ca) return base::invalid_argument(info.common_name + " is not a CA");
         out.push_back({{one.ends_with('\n') ? one : one + "\n", ""}, ""});
     }
-    if (out.empty()) return base::invalid_argument("the file is empty");
+    if (out.empty()) return base::invalid_argument("the file has no PEM certificate");
     return out;
 }
 
@@ -329,15 +328,10 @@ bool is_due(const Authorities& authorities, std::string_view certificate,
 }
 
 base::Result<std::string> fingerprint(std::string_view certificate) {
-    constexpr std::string_view kBegin = "-----BEGIN CERTIFICATE-----";
-    const auto begin = certificate.find(kBegin);
-    const auto end = certificate.find("-----END CERTIFICATE-----", begin);
-    if (begin == certificate.npos || end == certificate.npos)
-        return base::invalid_argument("not a PEM certificate");
-    std::string body(certificate.substr(begin + kBegin.size(), end - begin - kBegin.size()));
-    std::erase_if(body, [](char c) { return c == '\n' || c == '\r'; });
-    TRY(const std::string der, base::base64_decode(body));
-    return "sha256:" + base::hex_encode(base::sha256(der));
+    for (const base::PemBlock& block : base::pem_blocks(certificate))
+        if (block.type == "CERTIFICATE")
+            return "sha256:" + base::hex_encode(base::sha256(block.bytes));
+    return base::invalid_argument("not a PEM certificate");
 }
 
 }  // namespace hosts

@@ -2,13 +2,17 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <map>
 
 #include "api/beta_versions.h"
 #include "api/codec/envelope.h"
 #include "api/proto/core_v1_node.pb.h"
 #include "api/scheme.h"
+#include "base/ascii.h"
+#include "base/bytes.h"
 #include "base/counted.h"
+#include "base/pem.h"
 #include "hosts/migration/kubeadm_node.h"
 
 namespace tools {
@@ -41,10 +45,11 @@ void note_kubelet(std::string_view value, std::map<std::string, std::string>* ku
         kubelets->emplace(node.status().nodeinfo().kubeletversion(), node.metadata().name());
 }
 
-// The base64 of a PEM certificate.
-std::string_view pem_body(std::string_view pem) {
-    pem.remove_prefix(pem.find('\n', pem.find("-----BEGIN")) + 1);
-    return pem.substr(0, pem.find("-----END"));
+// Whether `object`, which is in any encoding, contains the certificate as PEM text.
+bool contains_certificate(std::string_view object, std::string_view certificate) {
+    return std::ranges::any_of(base::pem_blocks(certificate), [object](const base::PemBlock& one) {
+        return base::contains(object, base::trim(one.text, " \t\r\n"));
+    });
 }
 
 }  // namespace
@@ -65,8 +70,7 @@ base::Status KubeadmNode::check_objects(ImportSource& source) {
         }
     }
     if (!published_cas.starts_with("k8s:enc:") &&
-        published_cas.find(pem_body(keyring.api_cas().front().pair.certificate)) ==
-            std::string::npos)
+        !contains_certificate(published_cas, keyring.api_cas().front().pair.certificate))
         blockers.push_back("the data does not belong to the cluster of " +
                            api_server.value("client-ca-file") + "; use that cluster's own files");
     for (const auto& [problem, found] : problems)

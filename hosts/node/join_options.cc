@@ -5,6 +5,7 @@
 #include <cmath>
 #include <ctime>
 
+#include "base/pem.h"
 #include "hosts/keys/join.h"
 #include "hosts/system/http_call.h"
 
@@ -31,15 +32,9 @@ base::Result<std::string> find_authority(const std::string& api, const std::stri
         return failed_precondition(fmt::format(
             "this host's clock is {} minutes {} the cluster's; correct it and try again",
             std::abs(ahead) / 60, ahead > 0 ? "ahead of" : "behind"));
-    constexpr std::string_view kEnd = "-----END CERTIFICATE-----\n";
-    for (std::size_t at = 0; at < told.certificates.size();) {
-        const auto end = told.certificates.find(kEnd, at);
-        if (end == std::string::npos) break;
-        const std::string one = told.certificates.substr(at, end + kEnd.size() - at);
-        const auto digest = hosts::fingerprint(one);
-        if (digest && *digest == ca_hash) return one;
-        at = end + kEnd.size();
-    }
+    for (const base::PemBlock& block : base::pem_blocks(told.certificates))
+        if (const auto digest = hosts::fingerprint(block.text); digest && *digest == ca_hash)
+            return std::string(block.text);
     return base::Error(base::Code::kPermissionDenied,
                        api +
                            " presents a CA that does not match --ca-hash: it is a different "

@@ -5,6 +5,7 @@
 #include <thread>
 
 #include "base/file.h"
+#include "base/pem.h"
 #include "hosts/keys/join.h"
 #include "hosts/node/cluster_lock.h"
 #include "hosts/node/config_check.h"
@@ -32,13 +33,11 @@ constexpr std::chrono::minutes kOperationTime{10};
 base::Result<net::CertificateRequest> own_request(const MasterHost& host) {
     const std::string file = host.files().path(kJoining);
     net::CertificateRequest out;
-    if (auto before = base::read_file(file)) {
-        const auto at = before->find("-----BEGIN CERTIFICATE REQUEST");
-        if (at != std::string::npos) {
-            out.key = before->substr(0, at);
-            out.request = before->substr(at);
-            return out;
-        }
+    const std::string before = base::read_file(file).value_or("");
+    if (const auto blocks = base::pem_blocks(before); blocks.size() == 2) {
+        out.key = blocks[0].text;
+        out.request = blocks[1].text;
+        return out;
     }
     TRY(out, net::make_request(host.name()));
     TRY_VOID(base::make_directories(host.files().directory(), 0700));
