@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "api/codec/scalars.h"
+#include "base/duration.h"
 #include "base/later.h"
 
 namespace api {
@@ -30,7 +30,7 @@ base::Result<CronSchedule> CronSchedule::parse(std::string_view schedule,
         TRY(out.zone_, base::TimeZone::load(zone));
     }
     if (schedule.starts_with(kEvery)) {
-        TRY(const auto nanos, codec::parse_go_duration(schedule.substr(kEvery.size())));
+        TRY(const auto nanos, base::parse_go_duration(schedule.substr(kEvery.size())));
         out.every_ = std::max(std::chrono::seconds(nanos / 1'000'000'000), std::chrono::seconds(1));
         return out;
     }

@@ -2,7 +2,9 @@
 
 #include <openssl/evp.h>
 
+#include <algorithm>
 #include <bit>
+#include <boost/algorithm/hex.hpp>
 
 namespace base {
 
@@ -58,52 +60,27 @@ Result<std::string> base64_decode(std::string_view text) {
     return out;
 }
 
-namespace {
-constexpr std::string_view kUrlAlphabet =
-    "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
-}
-
 std::string base64url_encode(std::string_view bytes) {
-    std::string out((bytes.size() * 4 + 2) / 3, '\0');
-    char* next = out.data();
-    std::uint32_t held = 0;
-    int bits = 0;
-    for (const char c : bytes) {
-        held = held << 8 | static_cast<unsigned char>(c);
-        for (bits += 8; bits >= 6; bits -= 6)
-            *next++ = kUrlAlphabet[held >> (bits - 6) & 63];
-    }
-    if (bits > 0) *next++ = kUrlAlphabet[held << (6 - bits) & 63];
+    std::string out = base64_encode(bytes);
+    std::erase(out, '=');
+    std::ranges::replace(out, '+', '-');
+    std::ranges::replace(out, '/', '_');
     return out;
 }
 
 Result<std::string> base64url_decode(std::string_view text) {
-    std::string out;
-    out.reserve(text.size() * 3 / 4);
-    std::uint32_t held = 0;
-    int bits = 0;
-    for (const char c : text) {
-        const auto value = kUrlAlphabet.find(c);
-        if (value == kUrlAlphabet.npos)
-            return invalid_argument("invalid base64url: illegal character");
-        held = held << 6 | static_cast<std::uint32_t>(value);
-        bits += 6;
-        if (bits < 8) continue;
-        bits -= 8;
-        out.push_back(static_cast<char>(held >> bits & 0xFF));
-    }
-    return out;
+    if (text.find_first_of("+/=") != text.npos)
+        return invalid_argument("invalid base64url: illegal character");
+    std::string standard(text);
+    std::ranges::replace(standard, '-', '+');
+    std::ranges::replace(standard, '_', '/');
+    standard.resize((text.size() + 3) / 4 * 4, '=');
+    return base64_decode(standard);
 }
 
 std::string hex_encode(std::string_view bytes) {
-    constexpr char kDigits[] = "0123456789abcdef";
-    std::string out;
-    out.reserve(bytes.size() * 2);
-    for (char c : bytes) {
-        auto byte = static_cast<unsigned char>(c);
-        out.push_back(kDigits[byte >> 4]);
-        out.push_back(kDigits[byte & 15]);
-    }
+    std::string out(bytes.size() * 2, '\0');
+    boost::algorithm::hex_lower(bytes, out.begin());
     return out;
 }
 

@@ -13,6 +13,7 @@
 
 #include "base/check.h"
 #include "base/log_format.h"
+#include "base/utf8.h"
 
 namespace base {
 namespace {
@@ -78,22 +79,6 @@ spdlog::level::level_enum to_spdlog(LogLevel level) {
             return spdlog::level::off;
     }
     return spdlog::level::info;
-}
-
-// The length of the UTF-8 character that `text` starts with; 0 if it is malformed.
-std::size_t utf8_length(std::string_view text) {
-    const auto byte = [&](std::size_t i) { return static_cast<unsigned char>(text[i]); };
-    const unsigned lead = byte(0);
-    if (lead < 0x80) return 1;
-    const std::size_t length = lead < 0xE0 ? 2 : lead < 0xF0 ? 3 : 4;
-    if (lead < 0xC2 || lead > 0xF4 || text.size() < length) return 0;
-    // These exclude overlong forms, surrogates and what lies beyond U+10FFFF.
-    const unsigned low = lead == 0xE0 ? 0xA0 : lead == 0xF0 ? 0x90 : 0x80;
-    const unsigned high = lead == 0xED ? 0x9F : lead == 0xF4 ? 0x8F : 0xBF;
-    if (byte(1) < low || byte(1) > high) return 0;
-    for (std::size_t i = 2; i < length; ++i)
-        if ((byte(i) & 0xC0) != 0x80) return 0;
-    return length;
 }
 
 // Large enough that a line needs no allocation.

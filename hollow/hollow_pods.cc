@@ -5,9 +5,9 @@
 #include <algorithm>
 #include <cstdlib>
 
-#include "api/codec/scalars.h"
 #include "api/conditions.h"
 #include "api/util.h"
+#include "base/duration.h"
 
 namespace tools {
 namespace {
@@ -188,7 +188,7 @@ HollowCourse course_of(const Pod& pod, bool only_jobs_end) {
     out.ends = of_job || !only_jobs_end || !code.empty() || !run_for.empty();
     out.exit_code = code.empty() ? 0 : std::atoi(std::string(code).c_str());
     out.restarts = policy == "OnFailure" && out.exit_code != 0;
-    if (const auto nanos = api::codec::parse_go_duration(run_for); nanos && *nanos > 0)
+    if (const auto nanos = base::parse_go_duration(run_for); nanos && *nanos > 0)
         out.run_for =
             std::chrono::duration_cast<std::chrono::milliseconds>(std::chrono::nanoseconds(*nanos));
     return out;

@@ -4,7 +4,7 @@
 
 #include <algorithm>
 
-#include "api/codec/scalars.h"
+#include "base/duration.h"
 #include "scheduler/configuration.pb.h"
 
 namespace scheduler {
@@ -76,7 +76,7 @@ base::Result<ExtenderOptions> read(const file::Extender& from, const std::string
     if (!out.prioritize.empty() && out.weight <= 0)
         return base::invalid_argument(at + ".weight: must be greater than 0");
     if (from.httptimeout().empty()) return out;
-    const auto timeout = api::codec::parse_go_duration(from.httptimeout());
+    const auto timeout = base::parse_go_duration(from.httptimeout());
     if (!timeout || *timeout < 0)
         return base::invalid_argument(at + ".httpTimeout: must be a duration such as 5s");
     if (*timeout > 0)

@@ -18,6 +18,7 @@
 #include "api/quantity.h"
 #include "base/bytes.h"
 #include "base/check.h"
+#include "base/duration.h"
 #include "base/planted_cluster.h"
 
 namespace api {
@@ -463,7 +464,7 @@ bool Decoder::special(Message* m, const TypeInfo& info) {
             const Kind kind = in_.peek();
             if (kind != Kind::kString) return mismatch(kind, "string");
             if (!in_.take_string(&scratch_)) return false;
-            auto parsed = parse_go_duration(scratch_);
+            auto parsed = base::parse_go_duration(scratch_);
             if (!parsed) return fail(parsed.error().message);
             if (*parsed != 0) m->GetReflection()->SetInt64(m, nth(info, 0), *parsed);
             return true;

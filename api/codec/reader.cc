@@ -9,6 +9,7 @@
 #include "api/codec/json.h"
 #include "api/codec/quote.h"
 #include "api/codec/scan.h"
+#include "base/utf8.h"
 
 namespace api::codec {
 namespace {
@@ -54,25 +55,6 @@ std::string too_large(std::string_view number) {
     return fmt::format("json: cannot unmarshal number {} into Go value of type float64", number);
 }
 
-std::size_t utf8_length(std::string_view s) {
-    const auto at = [&](std::size_t i) { return static_cast<unsigned char>(s[i]); };
-    const auto follows = [&](std::size_t i, unsigned low = 0x80, unsigned high = 0xBF) {
-        return i < s.size() && at(i) >= low && at(i) <= high;
-    };
-    if (s.empty()) return 0;
-    const unsigned c = at(0);
-    if (c < 0x80) return 1;
-    if (c >= 0xC2 && c <= 0xDF) return follows(1) ? 2 : 0;
-    if (c >= 0xE0 && c <= 0xEF)
-        return follows(1, c == 0xE0 ? 0xA0 : 0x80, c == 0xED ? 0x9F : 0xBF) && follows(2) ? 3 : 0;
-    if (c >= 0xF0 && c <= 0xF4)
-        return follows(1, c == 0xF0 ? 0x90 : 0x80, c == 0xF4 ? 0x8F : 0xBF) && follows(2) &&
-                       follows(3)
-                   ? 4
-                   : 0;
-    return 0;
-}
-
 void append_utf8(std::string* out, char32_t c) {
     const auto put = [&](char32_t byte) { out->push_back(static_cast<char>(byte)); };
     if (c < 0x80) {
@@ -100,7 +82,7 @@ void append_json_string(std::string* out, std::string_view text) {
         if (i == text.size()) break;
         const auto c = static_cast<unsigned char>(text[i]);
         if (c >= 0x80) {
-            if (const std::size_t n = utf8_length(text.substr(i)); n > 0) {
+            if (const std::size_t n = base::utf8_length(text.substr(i)); n > 0) {
                 i += n;
                 continue;
             }
@@ -266,7 +248,7 @@ bool Reader::unescape(std::string_view raw, std::string* out) {
             continue;
         }
         if (c != '\\') {
-            const std::size_t n = utf8_length(raw.substr(i));
+            const std::size_t n = base::utf8_length(raw.substr(i));
             out->append(n > 0 ? raw.substr(i, n) : kReplacement);
             was_repaired_ |= n == 0;
             i += n > 0 ? n : 1;

@@ -84,8 +84,6 @@ bool read_double(std::string_view number, double* out);
 std::string too_large(std::string_view number);
 // Appends `text` as a JSON string with its quotes; what is not UTF-8 becomes U+FFFD.
 void append_json_string(std::string* out, std::string_view text);
-// Length of the UTF-8 sequence at the front of `text` (1–4); 0 when it is none.
-std::size_t utf8_length(std::string_view text);
 void append_utf8(std::string* out, char32_t c);
 
 }  // namespace api::codec

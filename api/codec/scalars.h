@@ -21,7 +21,6 @@ base::Result<Instant> parse_rfc3339(std::string_view text, bool micros);
 
 // "1h2m3.5s", "0s", in nanoseconds.
 std::string go_duration(std::int64_t nanos);
-base::Result<std::int64_t> parse_go_duration(std::string_view text);
 
 // Shortest form that reads back the same, as Go's encoding/json writes it.
 void append_double(std::string* out, double value);

@@ -4,6 +4,7 @@
 #include <cctype>
 
 #include "api/codec/reader.h"
+#include "base/utf8.h"
 
 namespace api::codec {
 namespace {
@@ -52,7 +53,7 @@ class CompactScanner {
     std::size_t special(std::size_t at) const {
         const std::string_view rest = text_.substr(at, 6);
         if (!rest.starts_with('\\')) {
-            const std::size_t length = utf8_length(rest);
+            const std::size_t length = base::utf8_length(rest);
             return length > 1 ? at + length : 0;
         }
         if (std::string_view("\\bfnrt").find(byte(at + 1)) != std::string_view::npos) return at + 2;

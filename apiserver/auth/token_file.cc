@@ -9,6 +9,7 @@
 #include "api/codec/reader.h"
 #include "apiserver/auth/user.h"
 #include "base/log.h"
+#include "base/utf8.h"
 
 namespace apiserver {
 
@@ -71,7 +72,7 @@ base::Result<Record> split_record(std::string_view line) {
 // UTF-16 has zero bytes.
 bool is_utf8_text(std::string_view text) {
     while (!text.empty()) {
-        const std::size_t length = api::codec::utf8_length(text);
+        const std::size_t length = base::utf8_length(text);
         if (length == 0 || text[0] == '\0') return false;
         text.remove_prefix(length);
     }

@@ -6,12 +6,12 @@
 #include <algorithm>
 #include <set>
 
-#include "api/codec/scalars.h"
 #include "apiserver/config/config_file.h"
 #include "apiserver/encryption/aes.h"
 #include "apiserver/encryption/messages.pb.h"
 #include "base/ascii.h"
 #include "base/bytes.h"
+#include "base/duration.h"
 #include "base/secretbox.h"
 #include "kinds/place.h"
 
@@ -120,7 +120,7 @@ void read_kms(const messages::Kms& kms, const Place& at, std::set<std::string>* 
     if (!names->insert(name).second)
         (at / "name")
             .invalid(name, "duplicate KMS provider name " + name + ", names must be unique");
-    const auto nanos = api::codec::parse_go_duration(kms.has_timeout() ? kms.timeout() : "3s");
+    const auto nanos = base::parse_go_duration(kms.has_timeout() ? kms.timeout() : "3s");
     if (!nanos || *nanos <= 0)
         (at / "timeout").invalid(kms.timeout(), "timeout should be a positive value");
     const auto timeout =

@@ -5,13 +5,13 @@
 #include <charconv>
 #include <numeric>
 
-#include "api/codec/scalars.h"
 #include "api/status.h"
 #include "apiserver/flow/client_connection.h"
 #include "apiserver/flow/flow_control.h"
 #include "apiserver/flow/tenant.h"
 #include "apiserver/http/context.h"
 #include "base/clock.h"
+#include "base/duration.h"
 
 namespace apiserver::flow {
 namespace {
@@ -71,7 +71,7 @@ base::Status Ticket::set_deadline() {
     base::Millis timeout = control_.options().request_timeout;
     if (!is_long_running(context_->info)) {
         const std::string_view text = context_->info.param("timeout");
-        const auto asked = api::codec::parse_go_duration(text.empty() ? "0" : text);
+        const auto asked = base::parse_go_duration(text.empty() ? "0" : text);
         if (!asked)
             return api::bad_request(fmt::format(
                 "invalid timeout specified in the request URL - time: invalid duration {:?}",

@@ -10,6 +10,7 @@
 #include "api/codec/scalars.h"
 #include "api/quantity.h"
 #include "api/status.h"
+#include "base/duration.h"
 #include "client/query.h"
 
 namespace controllers {
@@ -66,7 +67,7 @@ base::Result<Samples> read_pod_metrics(const json::value& list, const std::strin
         Sample sample;
         TRY(sample.at, time(pod));
         if (const std::string window = text(pod, "window"); !window.empty()) {
-            TRY(const std::int64_t nanos, api::codec::parse_go_duration(window));
+            TRY(const std::int64_t nanos, base::parse_go_duration(window));
             sample.window = std::chrono::duration_cast<seconds>(std::chrono::nanoseconds(nanos));
         }
         bool found = false;

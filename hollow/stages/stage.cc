@@ -8,6 +8,7 @@
 #include <limits>
 
 #include "api/codec/scalars.h"
+#include "base/duration.h"
 #include "hollow/stages/functions.h"
 
 namespace tools::stages {
@@ -80,7 +81,7 @@ std::optional<milliseconds> wait_of(const Amount& amount, const json::value& obj
     if (const auto at = api::codec::parse_rfc3339(text, false))
         return std::chrono::ceil<milliseconds>(WallTime(std::chrono::seconds(at->seconds)) +
                                                std::chrono::nanoseconds(at->nanos) - now);
-    if (const auto nanos = api::codec::parse_go_duration(text))
+    if (const auto nanos = base::parse_go_duration(text))
         return std::chrono::ceil<milliseconds>(std::chrono::nanoseconds(*nanos));
     return fixed;
 }

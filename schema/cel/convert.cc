@@ -6,6 +6,7 @@
 #include <cmath>
 
 #include "api/codec/scalars.h"
+#include "base/duration.h"
 
 namespace api::cel {
 
@@ -24,7 +25,7 @@ std::optional<Timestamp> parse_time(std::string_view text) {
 }
 
 std::optional<Duration> parse_duration(std::string_view text) {
-    const auto d = codec::parse_go_duration(text);
+    const auto d = base::parse_go_duration(text);
     if (!d) return std::nullopt;
     return Duration{*d};
 }

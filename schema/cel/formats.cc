@@ -13,6 +13,7 @@
 #include "api/ungated.h"
 #include "base/ascii.h"
 #include "base/check.h"
+#include "base/duration.h"
 #include "schema/cel/regex.h"
 #include "api/url.h"
 
@@ -209,7 +210,7 @@ bool is_date_time(std::string_view s) {
 bool is_duration(std::string_view s) {
     static const Regex kWords = regex(
         R"((?i)\d+\s*(ns|nano\pL*|us|µs|micro\pL*|ms|milli\pL*|s|sec\pL*|m|min\pL*|h|hr|hour\pL*|d|day\pL*|w|wk|week\pL*)([^\pL]|$))");
-    return codec::parse_go_duration(s).has_value() || kWords.matches(s);
+    return base::parse_go_duration(s).has_value() || kWords.matches(s);
 }
 
 bool is_short_name(std::string_view s) {

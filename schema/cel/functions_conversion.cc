@@ -5,6 +5,7 @@
 #include <cmath>
 
 #include "api/codec/reader.h"
+#include "base/utf8.h"
 #include "schema/cel/convert.h"
 #include "schema/cel/functions.h"
 #include "api/codec/underscores.h"
@@ -72,7 +73,7 @@ Value text_to_bool(Arguments args) {
 Value bytes_to_text(Arguments args) {
     const std::string& bytes = *get<Value::Bytes>(args).bytes;
     for (std::size_t at = 0; at < bytes.size();) {
-        const std::size_t length = codec::utf8_length(std::string_view(bytes).substr(at));
+        const std::size_t length = base::utf8_length(std::string_view(bytes).substr(at));
         if (length == 0) return Value::error("invalid UTF-8 in bytes, cannot convert to string");
         at += length;
     }

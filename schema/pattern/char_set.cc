@@ -10,6 +10,7 @@
 #include "api/codec/reader.h"
 #include "base/ascii.h"
 #include "base/check.h"
+#include "base/utf8.h"
 
 namespace api::pattern {
 namespace {
@@ -152,7 +153,7 @@ std::optional<CharSet> perl_class(char letter) {
 }
 
 std::optional<char32_t> take_code_point(std::string_view* text) {
-    const std::size_t length = codec::utf8_length(*text);
+    const std::size_t length = base::utf8_length(*text);
     const std::string_view bytes = text->substr(0, length);
     text->remove_prefix(std::max<std::size_t>(length, 1));
     if (length == 0) return std::nullopt;

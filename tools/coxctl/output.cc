@@ -12,6 +12,7 @@
 #include "base/bytes.h"
 #include "base/check.h"
 #include "base/file.h"
+#include "base/utf8.h"
 #include "hosts/system/aliases.h"
 
 namespace tools {
@@ -28,7 +29,7 @@ bool g_has_document = false;
 template <class Visit>
 void for_each_character(std::string_view text, const Visit& visit) {
     while (!text.empty()) {
-        const std::size_t size = std::max<std::size_t>(1, api::codec::utf8_length(text));
+        const std::size_t size = std::max<std::size_t>(1, base::utf8_length(text));
         visit(text.substr(0, size));
         text.remove_prefix(size);
     }
@@ -130,7 +131,7 @@ std::string one_line(std::string_view name) {
 }
 
 bool is_utf8(std::string_view text) {
-    for (std::size_t size = 0; (size = api::codec::utf8_length(text)) > 0;)
+    for (std::size_t size = 0; (size = base::utf8_length(text)) > 0;)
         text.remove_prefix(size);
     return text.empty();
 }

@@ -8,13 +8,13 @@
 #include <list>
 #include <utility>
 
-#include "api/codec/scalars.h"
 #include "apiserver/admission/config.h"
 #include "apiserver/encryption/encrypting_store.h"
 #include "apiserver/local_client.h"
 #include "apiserver/server.h"
 #include "base/blocking.h"
 #include "base/cgroup.h"
+#include "base/duration.h"
 #include "base/file.h"
 #include "base/log.h"
 #include "hosts/agent/node_agent.h"
@@ -42,7 +42,7 @@ constexpr std::size_t kMaxHeaderBytes = 1 << 20;
 // In seconds; 0: no limit. The bounds are kube-apiserver's.
 base::Result<std::int64_t> max_expiration(const std::string& text) {
     constexpr std::int64_t kSecond = 1'000'000'000;
-    const auto parsed = api::codec::parse_go_duration(text);
+    const auto parsed = base::parse_go_duration(text);
     const std::int64_t seconds = parsed ? *parsed / kSecond : -1;
     if (seconds != 0 && (seconds < 3600 || seconds > std::int64_t{1} << 32))
         return base::invalid_argument("--service-account-max-token-expiration: " + text +
