@@ -62,12 +62,14 @@ std::vector<PemBlock> pem_blocks(std::string_view text) {
         if (line.starts_with(kEnd)) {
             // Go takes such a line for a header, and then finds no further block.
             if (open && !open->is_in_body && line.find(':') != std::string_view::npos) break;
-            if (auto block = open && is_complete ? open->close(type_after(kEnd), text.data()) : std::nullopt)
+            if (auto block =
+                    open && is_complete ? open->close(type_after(kEnd), text.data()) : std::nullopt)
                 out.push_back(std::move(*block));
             open.reset();
         } else if (line.find(kBegin) != std::string_view::npos) {
             open.reset();
-            if (line.rfind(kBegin) == 0 && is_complete) open = OpenBlock{line.data(), type_after(kBegin)};
+            if (line.rfind(kBegin) == 0 && is_complete)
+                open = OpenBlock{line.data(), type_after(kBegin)};
         } else if (open) {
             open->add(line);
         }

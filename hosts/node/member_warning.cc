@@ -14,7 +14,8 @@ namespace tools {
 base::Result<base::ProcessStatus> fetch_process_status(const std::string& client_url,
                                                        const std::optional<net::ClientTls>& tls,
                                                        base::Millis timeout) {
-    TRY(const auto page, http_call(client_url + std::string(api::kProcessStatusPath), tls, timeout));
+    TRY(const auto page,
+        http_call(client_url + std::string(api::kProcessStatusPath), tls, timeout));
     if (page.status == 200) return api::parse_status_json(page.text());
     if (page.status == 404) return base::unimplemented(std::string(kUnsupportedRelease));
     return base::unavailable(fmt::format("HTTP status {}", page.status));

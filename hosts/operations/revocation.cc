@@ -47,9 +47,9 @@ base::Result<MemberKeyring> query_member(const MasterHost& host, const ClusterNo
             fmt::format("member {} does not respond ({})", member.name, process.error().message));
     if (process->keyring)
         return MemberKeyring{member, process->keyring->public_key, process->keyring->serial};
-    return base::Error(base::Code::kFailedPrecondition,
-                       "member " + member.name +
-                           " has not applied its keyring yet; see coxctl doctor");
+    return base::Error(
+        base::Code::kFailedPrecondition,
+        "member " + member.name + " has not applied its keyring yet; see coxctl doctor");
 }
 
 class KeyringChange {

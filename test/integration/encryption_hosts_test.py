@@ -70,7 +70,9 @@ def restart_and_join_check_every_file_before_they_change_anything():
     for flag, text in files.items():
         (ROOT / flag).write_text(text)
     settings = [*(f"{flag}: {ROOT / flag}" for flag in files), "shutdown-delay-duration: 0s"]
-    first.coxctl("init", *first.where, "--control-plane-nodes", 1, *(word for line in settings for word in ("--set", line)))
+    first.coxctl(
+        "init", *first.where, "--control-plane-nodes", 1, *(word for line in settings for word in ("--set", line))
+    )
     pid = (first.dir / "state/pid").read_text()
     for flag, old, new, reason in (
         ("encryption-provider-config", secret, secret[4:], "not of the expected length"),
@@ -146,7 +148,9 @@ def a_promoted_standby_has_the_keys():
 
 def an_older_snapshot_needs_only_the_cluster_key():
     del names[-2:]
-    d.coxctl("restore", ROOT / "interrupted.db", "--cluster-key", a.dir / "cluster.key", *d.where, "--control-plane-nodes", 1)
+    d.coxctl(
+        "restore", ROOT / "interrupted.db", "--cluster-key", a.dir / "cluster.key", *d.where, "--control-plane-nodes", 1
+    )
     check_secrets(d)
     d.coxctl("secrets", "rotate")
     check_all_use_the_current_key(d)

@@ -157,7 +157,14 @@ class Operator:
         self.save(first)
         status = json.loads(first.coxctl("status", "-o", "json"))
         self.placeholders["REVISION"] = str(status["members"][0]["revision"])
-        for page in "full-disk", "expired-certificates", "leaked-kubeconfig", "old-ca", "worker-credentials", "corruption":
+        for page in (
+            "full-disk",
+            "expired-certificates",
+            "leaked-kubeconfig",
+            "old-ca",
+            "worker-credentials",
+            "corruption",
+        ):
             self.follow(page, {AFFECTED: [last]})
         last.start_again()  # without a quorum of other voters, the page stops it
         self.placeholders |= {"NAME": last.name, "SNAPSHOT": f"{len(self.voters)}-after-the-theft.db"}

@@ -116,8 +116,7 @@ base::Status print_runbook(const MasterHost& host, const std::string& wanted) {
     std::string text, names;
     for (const RunbookPage& page : runbook(runbook_facts(host))) {
         names += (names.empty() ? "" : ", ") + page.name;
-        if (!wanted.empty() && wanted != page.name &&
-            std::ranges::count(page.aliases, wanted) == 0)
+        if (!wanted.empty() && wanted != page.name && std::ranges::count(page.aliases, wanted) == 0)
             continue;
         text += (text.empty() ? "" : "\n") + to_text(page);
         chosen.push_back(to_json(page));
