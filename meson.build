@@ -241,14 +241,14 @@ if with_store
 endif
 if with_programs
   subdir('api')
-  subdir('schema')
-  subdir('kinds')
-  subdir('client')
+  subdir('api/schema')
+  subdir('api/kinds')
+  subdir('api/client')
   subdir('apiserver')
   subdir('controllers')
   subdir('scheduler')
   subdir('hosts')
-  subdir('hollow')
+  subdir('simulate/hollow')
   subdir('simulate')
   subdir('tools')
 endif

@@ -47,7 +47,7 @@ struct ResourceInfo {
     std::string_view storage_version_hash;
     std::string_view message_name;
     // Null for built-in ones; else what its CustomResourceDefinition says
-    // (schema/custom_resource.h).
+    // (api/schema/custom_resource.h).
     const CustomResource* custom = nullptr;
     std::string_view own_list_kind;  // "" unless a definition names it
     // These three change with the definition, on the loop that its table belongs to.

@@ -1,10 +1,10 @@
 #include "apiserver/aggregated_client.h"
 
+#include "api/client/http_client.h"
 #include "api/status.h"
 #include "apiserver/on_api_loop.h"
 #include "apiserver/proxy/api_services.h"
 #include "apiserver/worker.h"
-#include "client/http_client.h"
 
 namespace apiserver {
 namespace {

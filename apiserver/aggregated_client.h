@@ -4,9 +4,9 @@
 
 #include <memory>
 
+#include "api/client/client.h"
 #include "apiserver/auth/user.h"
 #include "base/calls.h"
-#include "client/client.h"
 
 namespace apiserver {
 

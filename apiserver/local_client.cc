@@ -22,7 +22,7 @@
 #include "base/calls.h"
 #include "base/clock.h"
 #include "base/log.h"
-#include "client/client_metrics.h"
+#include "api/client/client_metrics.h"
 #include "apiserver/operations/apply.h"
 #include "api/codec/bounded.h"
 #include "api/codec/json.h"

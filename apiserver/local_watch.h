@@ -4,7 +4,7 @@
 #include <memory>
 
 #include "apiserver/operations/watch.h"
-#include "client/client.h"
+#include "api/client/client.h"
 
 namespace apiserver {
 

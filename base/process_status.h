@@ -1,6 +1,6 @@
 #pragma once
 // ProcessStatus: what a process says about itself, for /statusz and for coxctl's decisions. Unlike
-// the metrics, no setting hides a part of it. client/diagnostics/status_json.h has its JSON.
+// the metrics, no setting hides a part of it. api/client/diagnostics/status_json.h has its JSON.
 //
 // An absent part is unknown. A reader must not take it for a healthy one.
 

@@ -7,8 +7,8 @@
 #include <vector>
 
 #include "api/util.h"
-#include "client/controller.h"
-#include "client/events.h"
+#include "api/client/controller.h"
+#include "api/client/events.h"
 #include "controllers/auth/root_ca.h"
 #include "controllers/manager.h"
 

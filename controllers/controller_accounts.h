@@ -5,7 +5,7 @@
 #include <set>
 #include <string>
 
-#include "client/controller.h"
+#include "api/client/controller.h"
 
 namespace controllers {
 

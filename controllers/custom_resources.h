@@ -2,8 +2,8 @@
 // What the controllers that look at every kind of object need: the built-in ones, and the table of
 // custom resources.
 
-#include "client/informer.h"
-#include "schema/custom_resource.h"
+#include "api/client/informer.h"
+#include "api/schema/custom_resource.h"
 
 namespace controllers {
 

@@ -7,9 +7,9 @@
 
 #include "base/clock.h"
 #include "base/log.h"
-#include "client/controller.h"
-#include "client/elected.h"
-#include "client/events.h"
+#include "api/client/controller.h"
+#include "api/client/elected.h"
+#include "api/client/events.h"
 #include "controllers/all.h"
 #include "controllers/cache_options.h"
 #include "controllers/controller_accounts.h"

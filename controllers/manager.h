@@ -9,8 +9,8 @@
 #include <vector>
 
 #include "base/jws.h"
-#include "client/election_defaults.h"
-#include "client/leader_election.h"
+#include "api/client/election_defaults.h"
+#include "api/client/leader_election.h"
 #include "controllers/auth/certificates.h"
 #include "controllers/network/address_blocks.h"
 #include "controllers/network/load_balancer_options.h"

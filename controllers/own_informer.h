@@ -2,7 +2,7 @@
 // For controllers that need few objects of a resource of which there may be very many: they have an
 // informer of their own with a selector, which starts and stops with them.
 
-#include "client/controller.h"
+#include "api/client/controller.h"
 
 namespace controllers {
 

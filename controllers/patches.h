@@ -7,8 +7,8 @@
 #include <string>
 #include <string_view>
 
+#include "api/client/client.h"
 #include "api/codec/json.h"
-#include "client/client.h"
 
 namespace controllers {
 

@@ -9,7 +9,7 @@
 #include "api/object.h"
 #include "api/pod.h"
 #include "api/proto/core_v1_pod.pb.h"
-#include "client/informer.h"
+#include "api/client/informer.h"
 
 namespace controllers {
 

@@ -11,8 +11,8 @@
 #include <vector>
 
 #include "api/selector.h"
-#include "client/informer.h"
-#include "client/workqueue.h"
+#include "api/client/informer.h"
+#include "api/client/workqueue.h"
 
 namespace controllers {
 

@@ -5,7 +5,7 @@
 
 #include <string>
 
-#include "client/workqueue.h"
+#include "api/client/workqueue.h"
 
 namespace controllers {
 

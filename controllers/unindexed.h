@@ -5,7 +5,7 @@
 
 #include <string_view>
 
-#include "client/informer.h"
+#include "api/client/informer.h"
 
 namespace controllers {
 

@@ -3,7 +3,7 @@
 
 #include <memory>
 
-#include "client/client.h"
+#include "api/client/client.h"
 #include "scheduler/cluster.h"
 #include "scheduler/devices/pod_claims.h"
 

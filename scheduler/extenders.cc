@@ -5,7 +5,7 @@
 #include <algorithm>
 
 #include "base/log.h"
-#include "client/batch.h"
+#include "api/client/batch.h"
 #include "net/client.h"
 #include "scheduler/extender_messages.h"
 

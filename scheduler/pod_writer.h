@@ -5,7 +5,7 @@
 #include <optional>
 #include <string>
 
-#include "client/client.h"
+#include "api/client/client.h"
 #include "scheduler/pod_info.h"
 
 namespace scheduler {

@@ -2,9 +2,9 @@
 // A write that fails without being rejected may have succeeded. The scheduler has to find out
 // before it gives the node's capacity or the devices to another pod.
 
+#include "api/client/client.h"
 #include "api/status.h"
 #include "base/conditions.h"
-#include "client/client.h"
 
 namespace scheduler {
 

@@ -4,7 +4,7 @@
 #include <memory>
 #include <string>
 
-#include "client/client.h"
+#include "api/client/client.h"
 
 namespace scheduler {
 

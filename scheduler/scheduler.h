@@ -6,8 +6,8 @@
 #include <memory>
 #include <string>
 
-#include "client/election_defaults.h"
-#include "client/leader_election.h"
+#include "api/client/election_defaults.h"
+#include "api/client/leader_election.h"
 #include "scheduler/configuration.h"
 
 namespace scheduler {

@@ -10,7 +10,7 @@
 
 #include <string>
 
-#include "client/informer.h"
+#include "api/client/informer.h"
 #include "scheduler/images.h"
 #include "scheduler/node_info.h"
 

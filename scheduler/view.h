@@ -5,7 +5,7 @@
 #include <functional>
 #include <string>
 
-#include "client/informer.h"
+#include "api/client/informer.h"
 #include "scheduler/cluster.h"
 #include "scheduler/queue.h"
 #include "scheduler/trim.h"

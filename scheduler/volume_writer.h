@@ -6,7 +6,7 @@
 #include <functional>
 #include <memory>
 
-#include "client/client.h"
+#include "api/client/client.h"
 #include "scheduler/cluster.h"
 #include "scheduler/volume_plan.h"
 

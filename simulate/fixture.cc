@@ -7,7 +7,7 @@
 
 #include "api/codec/json.h"
 #include "api/codec/yaml_file.h"
-#include "kinds/kind.h"
+#include "api/kinds/kind.h"
 #include "simulate/input/sources.h"
 #include "simulate/loader.h"
 #include "simulate/model/nodes.h"

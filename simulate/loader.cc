@@ -2,13 +2,13 @@
 
 #include <algorithm>
 
+#include "api/kinds/kind.h"
+#include "api/kinds/kind_rules.h"
 #include "api/proto/core_v1_config.pb.h"
+#include "api/schema/conversion/conversion.h"
 #include "api/status.h"
 #include "apiserver/operations/apply.h"
 #include "apiserver/operations/patch.h"
-#include "kinds/kind.h"
-#include "kinds/kind_rules.h"
-#include "schema/conversion/conversion.h"
 #include "simulate/model/custom_workloads.h"
 
 namespace simulate {

@@ -6,7 +6,7 @@
 
 #include "api/util.h"
 #include "base/clock.h"
-#include "hollow/hollow_objects.h"
+#include "simulate/hollow/hollow_objects.h"
 #include "simulate/loader.h"
 #include "simulate/model/nodes.h"
 

@@ -3,12 +3,12 @@
 #include <fmt/format.h>
 #include <re2/re2.h>
 
+#include "api/client/forwarding_client.h"
 #include "api/proto/core_v1_event.pb.h"
 #include "api/status.h"
 #include "apiserver/local_client.h"
 #include "apiserver/on_api_loop.h"
 #include "base/clock.h"
-#include "client/forwarding_client.h"
 #include "simulate/model/nodes.h"
 
 namespace simulate {

@@ -14,8 +14,8 @@
 
 #include "apiserver/server.h"
 #include "controllers/manager.h"
-#include "hollow/hollow_cluster.h"
 #include "scheduler/scheduler.h"
+#include "simulate/hollow/hollow_cluster.h"
 #include "simulate/model/load.h"
 #include "simulate/model/planner.h"
 #include "simulate/model/pod_model.h"

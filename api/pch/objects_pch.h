@@ -1,4 +1,4 @@
-// What nearly every file of api/, schema/ and kinds/ includes, compiled once a library: without it
+// What nearly every file of api/, api/schema/ and api/kinds/ includes, compiled once a library: without it
 // each takes three times as long.
 #include <fmt/format.h>
 #include <google/protobuf/message.h>

@@ -2,7 +2,7 @@
 
 #include "api/service_account.h"
 #include "apiserver/auth/authorizer.h"
-#include "schema/cel/authorizer.h"
+#include "api/schema/cel/authorizer.h"
 
 namespace apiserver {
 

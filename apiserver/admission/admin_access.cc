@@ -6,7 +6,7 @@
 #include "api/proto/resource_v1.pb.h"
 #include "api/status.h"
 #include "apiserver/admission/plugin.h"
-#include "kinds/kind_rules.h"
+#include "api/kinds/kind_rules.h"
 
 namespace apiserver {
 

@@ -7,7 +7,7 @@
 #include "api/status.h"
 #include "apiserver/admission/node_ports.h"
 #include "apiserver/admission/service_index.h"
-#include "kinds/core/service_addresses.h"
+#include "api/kinds/core/service_addresses.h"
 #include "kvstore/compare.h"
 
 namespace apiserver {

@@ -2,9 +2,9 @@
 
 #include <set>
 
+#include "api/kinds/place.h"
 #include "api/proto/core_v1_pod.pb.h"
 #include "apiserver/admission/plugin.h"
-#include "kinds/place.h"
 
 namespace apiserver {
 namespace {

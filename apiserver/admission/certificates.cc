@@ -10,7 +10,7 @@
 #include "apiserver/admission/plugin.h"
 #include "apiserver/auth/authorizer.h"
 #include "apiserver/auth/gc_fields.h"
-#include "kinds/pem.h"
+#include "api/kinds/pem.h"
 
 namespace apiserver {
 

@@ -1,9 +1,9 @@
 #include "apiserver/admission/changed.h"
 
 #include "api/codec/json.h"
-#include "kinds/kind_rules.h"
-#include "schema/apply/managers.h"
-#include "schema/conversion/conversion.h"
+#include "api/kinds/kind_rules.h"
+#include "api/schema/apply/managers.h"
+#include "api/schema/conversion/conversion.h"
 
 namespace apiserver {
 

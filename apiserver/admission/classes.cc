@@ -13,7 +13,7 @@
 #include "api/storage_class.h"
 #include "api/util.h"
 #include "apiserver/admission/plugin.h"
-#include "kinds/default_class.h"
+#include "api/kinds/default_class.h"
 
 namespace apiserver {
 

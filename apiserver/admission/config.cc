@@ -4,6 +4,7 @@
 
 #include "api/codec/yaml.h"
 #include "api/codec/yaml_file.h"
+#include "api/kinds/core/pod_spec.h"
 #include "api/names.h"
 #include "api/release.h"
 #include "apiserver/admission/admission.h"
@@ -13,7 +14,6 @@
 #include "apiserver/config/files.pb.h"
 #include "base/ascii.h"
 #include "base/file.h"
-#include "kinds/core/pod_spec.h"
 
 namespace apiserver {
 namespace {

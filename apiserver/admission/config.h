@@ -7,10 +7,10 @@
 #include <set>
 #include <string>
 
+#include "api/client/kubeconfig.h"
+#include "api/kinds/core/pod_security.h"
 #include "apiserver/admission/node_ports.h"
 #include "apiserver/admission/options.h"
-#include "client/kubeconfig.h"
-#include "kinds/core/pod_security.h"
 
 namespace apiserver {
 

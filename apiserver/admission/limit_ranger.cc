@@ -11,7 +11,7 @@
 #include "api/quantity.h"
 #include "api/status.h"
 #include "apiserver/admission/admission.h"
-#include "kinds/core/pod_usage.h"
+#include "api/kinds/core/pod_usage.h"
 
 namespace apiserver {
 

@@ -8,8 +8,8 @@
 #include "apiserver/admission/review.h"
 #include "apiserver/admission/seen_as.h"
 #include "apiserver/registry/cel_runner.h"
-#include "kinds/kind_rules.h"
-#include "schema/apply/message_types.h"
+#include "api/kinds/kind_rules.h"
+#include "api/schema/apply/message_types.h"
 
 namespace apiserver {
 

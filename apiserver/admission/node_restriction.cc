@@ -20,7 +20,7 @@
 #include "api/worker_names.h"
 #include "apiserver/admission/admission.h"
 #include "apiserver/auth/node_authorizer.h"
-#include "kinds/pem.h"
+#include "api/kinds/pem.h"
 
 namespace apiserver {
 

@@ -10,9 +10,9 @@
 #include "apiserver/admission/admission.h"
 #include "apiserver/admission/plugin.h"
 #include "apiserver/auth/authorizer.h"
-#include "kinds/core/pod_usage.h"
-#include "kinds/core/resources.h"
-#include "kinds/shared.h"
+#include "api/kinds/core/pod_usage.h"
+#include "api/kinds/core/resources.h"
+#include "api/kinds/shared.h"
 
 namespace apiserver {
 namespace {

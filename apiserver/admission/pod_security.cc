@@ -16,8 +16,8 @@
 #include "api/util.h"
 #include "apiserver/admission/plugin.h"
 #include "apiserver/audit/trail.h"
-#include "kinds/core/pod_security.h"
-#include "kinds/place.h"
+#include "api/kinds/core/pod_security.h"
+#include "api/kinds/place.h"
 
 namespace apiserver {
 

@@ -7,10 +7,10 @@
 
 #include "api/patch/patch.h"
 #include "base/ascii.h"
-#include "kinds/expressions.h"
-#include "schema/apply/merge.h"
-#include "schema/cel/convert.h"
-#include "schema/cel/message.h"
+#include "api/kinds/expressions.h"
+#include "api/schema/apply/merge.h"
+#include "api/schema/cel/convert.h"
+#include "api/schema/cel/message.h"
 
 namespace apiserver {
 

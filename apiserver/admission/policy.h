@@ -9,9 +9,9 @@
 
 #include "apiserver/admission/access.h"
 #include "apiserver/admission/write.h"
-#include "schema/apply/type.h"
-#include "schema/cel/cost_budget.h"
-#include "schema/cel/lazy_variables.h"
+#include "api/schema/apply/type.h"
+#include "api/schema/cel/cost_budget.h"
+#include "api/schema/cel/lazy_variables.h"
 
 namespace apiserver {
 

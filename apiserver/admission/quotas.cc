@@ -13,7 +13,7 @@
 #include "apiserver/config/files.pb.h"
 #include "apiserver/registry/identity.h"
 #include "base/clock.h"
-#include "kinds/core/quota_usage.h"
+#include "api/kinds/core/quota_usage.h"
 
 namespace apiserver {
 

@@ -8,7 +8,7 @@
 #include "api/proto/core_v1_pod.pb.h"
 #include "api/util.h"
 #include "apiserver/admission/plugin.h"
-#include "kinds/core/pod_usage.h"
+#include "api/kinds/core/pod_usage.h"
 
 namespace apiserver {
 

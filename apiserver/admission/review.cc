@@ -9,8 +9,8 @@
 #include "api/proto/admission_v1.pb.h"
 #include "api/status.h"
 #include "apiserver/admission/changed.h"
-#include "kinds/kind_rules.h"
-#include "schema/conversion/conversion.h"
+#include "api/kinds/kind_rules.h"
+#include "api/schema/conversion/conversion.h"
 #include "api/patch/patch.h"
 
 namespace apiserver {

@@ -1,6 +1,6 @@
 #include "apiserver/admission/seen_as.h"
 
-#include "schema/custom_resource.h"
+#include "api/schema/custom_resource.h"
 
 namespace apiserver {
 

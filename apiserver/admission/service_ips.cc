@@ -14,7 +14,7 @@
 #include "base/clock.h"
 #include "base/conditions.h"
 #include "base/random.h"
-#include "kinds/shared.h"
+#include "api/kinds/shared.h"
 
 namespace apiserver {
 

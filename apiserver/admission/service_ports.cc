@@ -12,7 +12,7 @@
 #include "apiserver/admission/service_index.h"
 #include "base/conditions.h"
 #include "base/random.h"
-#include "kinds/core/service_addresses.h"
+#include "api/kinds/core/service_addresses.h"
 
 namespace apiserver {
 

@@ -6,9 +6,9 @@
 #include <filesystem>
 
 #include "api/codec/yaml.h"
+#include "api/kinds/kind.h"
 #include "api/scheme.h"
 #include "base/file.h"
-#include "kinds/kind.h"
 #include "net/http.h"
 
 namespace apiserver {

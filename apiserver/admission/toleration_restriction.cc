@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "api/codec/bounded.h"
+#include "api/kinds/core/qos_class.h"
 #include "api/proto/core_v1_config.pb.h"
 #include "api/proto/core_v1_pod.pb.h"
 #include "api/status.h"
@@ -10,7 +11,6 @@
 #include "apiserver/admission/config.h"
 #include "apiserver/admission/plugin.h"
 #include "apiserver/config/files.pb.h"
-#include "kinds/core/qos_class.h"
 
 namespace apiserver {
 namespace {

@@ -1,6 +1,6 @@
 #include "apiserver/admission/webhook.h"
 
-#include "kinds/expressions.h"
+#include "api/kinds/expressions.h"
 
 namespace apiserver {
 

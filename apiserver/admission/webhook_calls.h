@@ -9,7 +9,7 @@
 #include "apiserver/cache/object_cache.h"
 #include "apiserver/external/egress.h"
 #include "base/lru_cache.h"
-#include "client/kubeconfig.h"
+#include "api/client/kubeconfig.h"
 #include "net/client.h"
 
 namespace apiserver {

@@ -23,7 +23,7 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/random.h"
-#include "client/batch.h"
+#include "api/client/batch.h"
 #include "net/server.h"
 
 namespace apiserver {

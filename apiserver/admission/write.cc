@@ -8,8 +8,8 @@
 #include "api/shared_spec.h"
 #include "apiserver/cache/object_cache.h"
 #include "apiserver/operations/reviews.h"
-#include "kinds/kind_rules.h"
-#include "schema/cel/cost_budget.h"
+#include "api/kinds/kind_rules.h"
+#include "api/schema/cel/cost_budget.h"
 
 namespace apiserver {
 

@@ -9,7 +9,7 @@
 #include "api/object.h"
 #include "api/proto/admissionregistration_v1.pb.h"
 #include "api/selector.h"
-#include "schema/cel/cost_budget.h"
+#include "api/schema/cel/cost_budget.h"
 
 namespace api {
 struct DeleteOptions;

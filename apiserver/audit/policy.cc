@@ -4,7 +4,7 @@
 
 #include "api/codec/yaml.h"
 #include "api/names.h"
-#include "kinds/place.h"
+#include "api/kinds/place.h"
 
 namespace apiserver::audit {
 namespace {

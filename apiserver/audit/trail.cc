@@ -11,7 +11,7 @@
 #include "api/util.h"
 #include "apiserver/audit/log.h"
 #include "base/random.h"
-#include "kinds/shared.h"
+#include "api/kinds/shared.h"
 #include "net/server.h"
 
 namespace apiserver::audit {

@@ -6,8 +6,8 @@
 #include <set>
 
 #include "api/names.h"
-#include "schema/cel/deadline.h"
-#include "schema/cel/regex.h"
+#include "api/schema/cel/deadline.h"
+#include "api/schema/cel/regex.h"
 
 namespace apiserver {
 namespace {

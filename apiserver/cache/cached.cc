@@ -11,9 +11,9 @@
 #include "api/util.h"
 #include "apiserver/cache/stored_object.h"
 #include "base/log.h"
-#include "kinds/kind_rules.h"
-#include "schema/custom_json.h"
-#include "schema/custom_resource.h"
+#include "api/kinds/kind_rules.h"
+#include "api/schema/custom_json.h"
+#include "api/schema/custom_resource.h"
 
 namespace apiserver {
 namespace {

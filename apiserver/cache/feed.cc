@@ -3,6 +3,7 @@
 
 #include <algorithm>
 
+#include "api/client/batch.h"
 #include "apiserver/cache/object_cache.h"
 #include "apiserver/cache/stored_object.h"
 #include "apiserver/encryption/encrypting_store.h"
@@ -10,7 +11,6 @@
 #include "base/clock.h"
 #include "base/conditions.h"
 #include "base/log.h"
-#include "client/batch.h"
 #include "kvstore/mvcc/record.h"
 
 namespace apiserver {

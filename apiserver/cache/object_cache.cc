@@ -12,8 +12,8 @@
 #include "base/activity.h"
 #include "base/clock.h"
 #include "kvstore/mvcc/record.h"
-#include "schema/conversion/conversion.h"
-#include "schema/custom_resource.h"
+#include "api/schema/conversion/conversion.h"
+#include "api/schema/custom_resource.h"
 
 namespace apiserver {
 

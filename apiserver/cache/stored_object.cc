@@ -12,8 +12,8 @@
 #include "api/release.h"
 #include "api/status.h"
 #include "base/ascii.h"
-#include "kinds/built_in.h"
-#include "schema/conversion/conversion.h"
+#include "api/kinds/built_in.h"
+#include "api/schema/conversion/conversion.h"
 
 namespace apiserver {
 namespace {

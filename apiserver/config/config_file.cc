@@ -2,11 +2,11 @@
 
 #include "api/codec/yaml.h"
 #include "api/codec/yaml_file.h"
+#include "api/kinds/expressions.h"
 #include "base/conditions.h"
 #include "base/file.h"
 #include "base/log.h"
 #include "base/metrics.h"
-#include "kinds/expressions.h"
 
 namespace apiserver {
 

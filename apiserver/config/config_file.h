@@ -6,10 +6,10 @@
 #include <vector>
 
 #include "api/codec/json.h"
+#include "api/kinds/place.h"
+#include "api/schema/cel/program.h"
 #include "apiserver/config/reload_metrics.h"
 #include "base/loop.h"
-#include "kinds/place.h"
-#include "schema/cel/program.h"
 
 namespace apiserver {
 

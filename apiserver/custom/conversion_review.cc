@@ -7,10 +7,10 @@
 #include "api/codec/bounded.h"
 #include "api/codec/json.h"
 #include "api/status.h"
-#include "kinds/core/annotations.h"
-#include "kinds/kind.h"
-#include "kinds/shared.h"
-#include "schema/custom_resource.h"
+#include "api/kinds/core/annotations.h"
+#include "api/kinds/kind.h"
+#include "api/kinds/shared.h"
+#include "api/schema/custom_resource.h"
 
 namespace apiserver {
 

@@ -8,8 +8,8 @@
 #include "apiserver/admission/webhook_failure.h"
 #include "base/guarded.h"
 #include "base/random.h"
-#include "kinds/kind_rules.h"
-#include "schema/custom_resource.h"
+#include "api/kinds/kind_rules.h"
+#include "api/schema/custom_resource.h"
 
 namespace apiserver {
 

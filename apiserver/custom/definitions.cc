@@ -11,10 +11,10 @@
 #include "apiserver/registry/registry.h"
 #include "base/clock.h"
 #include "base/log.h"
-#include "kinds/apiextensions.h"
-#include "kinds/kind.h"
-#include "schema/structural/definition.h"
-#include "schema/structural/node.h"
+#include "api/kinds/apiextensions.h"
+#include "api/kinds/kind.h"
+#include "api/schema/structural/definition.h"
+#include "api/schema/structural/node.h"
 
 namespace apiserver {
 namespace {

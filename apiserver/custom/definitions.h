@@ -12,8 +12,8 @@
 #include <vector>
 
 #include "apiserver/cache/object_cache.h"
-#include "client/controller.h"
-#include "schema/custom_resource.h"
+#include "api/client/controller.h"
+#include "api/schema/custom_resource.h"
 
 namespace apiserver {
 

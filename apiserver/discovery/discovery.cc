@@ -14,8 +14,8 @@
 #include "apiserver/discovery/shared_openapi.h"
 #include "apiserver/proxy/api_services.h"
 #include "apiserver/worker.h"
-#include "schema/custom_resource.h"
-#include "schema/openapi/openapi.h"
+#include "api/schema/custom_resource.h"
+#include "api/schema/openapi/openapi.h"
 
 namespace apiserver {
 

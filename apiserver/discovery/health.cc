@@ -14,7 +14,7 @@
 #include "apiserver/flow/client_connection.h"
 #include "apiserver/worker.h"
 #include "base/clock.h"
-#include "client/diagnostics/pages.h"
+#include "api/client/diagnostics/pages.h"
 #include "kvstore/drained.h"
 #include "net/accept_failures.h"
 

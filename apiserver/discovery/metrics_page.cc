@@ -5,12 +5,12 @@
 #include <map>
 #include <set>
 
+#include "api/client/diagnostics/scrape.h"
 #include "api/release.h"
 #include "apiserver/config/reload_metrics.h"
 #include "apiserver/proxy/availability.h"
 #include "apiserver/worker.h"
 #include "base/metrics.h"
-#include "client/diagnostics/scrape.h"
 
 namespace apiserver {
 namespace {

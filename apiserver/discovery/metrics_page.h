@@ -3,9 +3,9 @@
 
 #include <string>
 
+#include "api/client/diagnostics/pages.h"
 #include "apiserver/registry/registry.h"
 #include "base/coro.h"
-#include "client/diagnostics/pages.h"
 
 namespace apiserver {
 

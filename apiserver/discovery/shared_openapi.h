@@ -7,10 +7,10 @@
 #include <optional>
 #include <string>
 
+#include "api/schema/openapi/documents.h"
 #include "base/coro.h"
 #include "base/guarded.h"
 #include "base/loop.h"
-#include "schema/openapi/documents.h"
 
 namespace apiserver {
 

@@ -6,6 +6,7 @@
 #include <algorithm>
 #include <set>
 
+#include "api/kinds/place.h"
 #include "apiserver/config/config_file.h"
 #include "apiserver/encryption/aes.h"
 #include "apiserver/encryption/messages.pb.h"
@@ -13,7 +14,6 @@
 #include "base/bytes.h"
 #include "base/duration.h"
 #include "base/secretbox.h"
-#include "kinds/place.h"
 
 namespace apiserver::encryption {
 namespace {

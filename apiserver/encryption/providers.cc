@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include "api/schema/conversion/conversion.h"
 #include "api/scheme.h"
 #include "apiserver/cache/stored_object.h"
 #include "apiserver/encryption/aes.h"
@@ -10,7 +11,6 @@
 #include "base/metrics.h"
 #include "base/secretbox.h"
 #include "kvstore/prefixed_client.h"
-#include "schema/conversion/conversion.h"
 
 namespace apiserver::encryption {
 namespace {

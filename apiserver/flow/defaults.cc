@@ -4,10 +4,10 @@
 
 #include <algorithm>
 
+#include "api/client/batch.h"
 #include "api/status.h"
 #include "api/util.h"
 #include "apiserver/registry/registry.h"
-#include "client/batch.h"
 
 namespace apiserver::flow {
 namespace {

@@ -1,10 +1,10 @@
 #include "apiserver/flow/memory_guard.h"
 
+#include "api/kinds/kind_rules.h"
 #include "apiserver/flow/tenant.h"
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/metrics.h"
-#include "kinds/kind_rules.h"
 
 namespace apiserver::flow {
 namespace {

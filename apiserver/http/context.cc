@@ -20,7 +20,7 @@
 #include "apiserver/http/pretty.h"
 #include "apiserver/registry/field_managers.h"
 #include "base/clock.h"
-#include "schema/custom_resource.h"
+#include "api/schema/custom_resource.h"
 #include "base/bytes.h"
 
 namespace apiserver {

@@ -16,7 +16,7 @@
 #include "apiserver/http/request_metrics.h"
 #include "apiserver/registry/registry.h"
 #include "base/loop.h"
-#include "kinds/table.h"
+#include "api/kinds/table.h"
 #include "net/server.h"
 
 namespace apiserver {

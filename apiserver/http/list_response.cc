@@ -10,6 +10,8 @@
 #include "api/codec/server_json.h"
 #include "api/codec/wire.h"
 #include "api/codec/yaml.h"
+#include "api/kinds/kind_rules.h"
+#include "api/kinds/table.h"
 #include "api/shared_spec.h"
 #include "api/status.h"
 #include "apiserver/flow/phase.h"
@@ -18,8 +20,6 @@
 #include "apiserver/http/partial_metadata.h"
 #include "apiserver/http/pretty.h"
 #include "apiserver/worker.h"
-#include "kinds/kind_rules.h"
-#include "kinds/table.h"
 
 namespace apiserver {
 namespace {

@@ -9,7 +9,7 @@
 #include "apiserver/operations/read.h"
 #include "apiserver/operations/selection.h"
 #include "apiserver/worker.h"
-#include "kinds/kind_rules.h"
+#include "api/kinds/kind_rules.h"
 
 namespace apiserver {
 

@@ -3,7 +3,9 @@
 #include <fmt/format.h>
 
 #include "api/codec/scalars.h"
+#include "api/kinds/kind_rules.h"
 #include "api/release.h"
+#include "api/schema/custom_resource.h"
 #include "api/status.h"
 #include "apiserver/audit/log.h"
 #include "apiserver/audit/trail.h"
@@ -22,9 +24,7 @@
 #include "apiserver/tracing/tracer.h"
 #include "base/activity.h"
 #include "base/clock.h"
-#include "kinds/kind_rules.h"
 #include "net/flush.h"
-#include "schema/custom_resource.h"
 
 namespace apiserver {
 namespace {

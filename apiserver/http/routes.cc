@@ -5,9 +5,9 @@
 #include <algorithm>
 #include <boost/algorithm/string/trim.hpp>
 
+#include "api/kinds/kind_rules.h"
 #include "api/names.h"
 #include "api/status.h"
-#include "kinds/kind_rules.h"
 
 namespace apiserver {
 

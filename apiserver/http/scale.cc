@@ -6,7 +6,7 @@
 #include "apiserver/operations/apply.h"
 #include "apiserver/operations/patch.h"
 #include "apiserver/worker.h"
-#include "kinds/scale.h"
+#include "api/kinds/scale.h"
 
 namespace apiserver {
 

@@ -4,6 +4,7 @@
 
 #include "api/codec/envelope.h"
 #include "api/codec/json.h"
+#include "api/kinds/table.h"
 #include "api/status.h"
 #include "apiserver/flow/flow_control.h"
 #include "apiserver/flow/ticket.h"
@@ -11,7 +12,6 @@
 #include "apiserver/http/pod_network.h"
 #include "apiserver/worker.h"
 #include "base/clock.h"
-#include "kinds/table.h"
 #include "net/flush.h"
 
 namespace apiserver {

@@ -3,8 +3,8 @@
 #include "api/codec/json.h"
 #include "api/status.h"
 #include "apiserver/registry/identity.h"
-#include "kinds/kind_rules.h"
-#include "schema/apply/message_types.h"
+#include "api/kinds/kind_rules.h"
+#include "api/schema/apply/message_types.h"
 
 namespace apiserver {
 

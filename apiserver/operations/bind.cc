@@ -9,7 +9,7 @@
 #include "apiserver/admission/admission.h"
 #include "apiserver/registry/identity.h"
 #include "base/clock.h"
-#include "kinds/kind.h"
+#include "api/kinds/kind.h"
 
 namespace apiserver {
 

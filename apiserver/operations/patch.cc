@@ -9,9 +9,9 @@
 #include "api/status.h"
 #include "apiserver/registry/identity.h"
 #include "base/bytes.h"
-#include "kinds/empty_lists.h"
-#include "kinds/kind_rules.h"
-#include "schema/custom_resource.h"
+#include "api/kinds/empty_lists.h"
+#include "api/kinds/kind_rules.h"
+#include "api/schema/custom_resource.h"
 
 namespace apiserver {
 

@@ -8,7 +8,7 @@
 #include "api/budget.h"
 #include "api/codec/json.h"
 #include "apiserver/registry/registry.h"
-#include "client/client.h"
+#include "api/client/client.h"
 
 namespace apiserver {
 

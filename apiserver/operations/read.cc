@@ -13,7 +13,7 @@
 #include "apiserver/operations/scan.h"
 #include "apiserver/operations/selection.h"
 #include "base/bytes.h"
-#include "kinds/kind_rules.h"
+#include "api/kinds/kind_rules.h"
 
 namespace apiserver {
 

@@ -7,7 +7,7 @@
 
 #include "apiserver/operations/shard.h"
 #include "apiserver/registry/registry.h"
-#include "client/client.h"
+#include "api/client/client.h"
 
 namespace apiserver {
 

@@ -2,7 +2,7 @@
 
 #include "api/status.h"
 #include "apiserver/flow/phase.h"
-#include "client/batch.h"
+#include "api/client/batch.h"
 
 namespace apiserver {
 namespace {

@@ -6,7 +6,7 @@
 #include "api/proto/rbac_v1.pb.h"
 #include "api/selector.h"
 #include "api/status.h"
-#include "kinds/kind.h"
+#include "api/kinds/kind.h"
 
 namespace apiserver {
 

@@ -3,7 +3,7 @@
 #include <limits>
 
 #include "api/status.h"
-#include "kinds/kind_rules.h"
+#include "api/kinds/kind_rules.h"
 
 namespace apiserver {
 

@@ -4,10 +4,10 @@
 
 #include "api/codec/wire.h"
 #include "api/status.h"
-#include "kinds/kind_rules.h"
-#include "kinds/selectable.h"
-#include "schema/conversion/conversion.h"
-#include "schema/custom_resource.h"
+#include "api/kinds/kind_rules.h"
+#include "api/kinds/selectable.h"
+#include "api/schema/conversion/conversion.h"
+#include "api/schema/custom_resource.h"
 
 namespace apiserver {
 namespace {

@@ -4,8 +4,8 @@
 
 #include <algorithm>
 
+#include "api/schema/cel/parser.h"
 #include "api/status.h"
-#include "schema/cel/parser.h"
 
 namespace apiserver {
 namespace {

@@ -11,4 +11,4 @@
 #include "api/status.h"
 #include "apiserver/server.h"
 #include "base/log.h"
-#include "schema/custom_resource.h"
+#include "api/schema/custom_resource.h"

@@ -19,7 +19,7 @@
 #include "apiserver/proxy/pass_on.h"
 #include "base/metrics.h"
 #include "net/websocket.h"
-#include "schema/custom_resource.h"
+#include "api/schema/custom_resource.h"
 
 namespace apiserver {
 

@@ -15,8 +15,8 @@
 #include "apiserver/proxy/availability.h"
 #include "apiserver/proxy/clients.h"
 #include "apiserver/proxy/front_proxy.h"
-#include "client/controller.h"
-#include "schema/openapi/foreign.h"
+#include "api/client/controller.h"
+#include "api/schema/openapi/foreign.h"
 
 namespace apiserver {
 

@@ -6,7 +6,7 @@
 #include "apiserver/flow/phase.h"
 #include "apiserver/proxy/headers.h"
 #include "apiserver/proxy/links.h"
-#include "client/batch.h"
+#include "api/client/batch.h"
 #include "net/upgrade.h"
 #include "net/websocket.h"
 

@@ -16,7 +16,7 @@
 #include "apiserver/proxy/pass_on.h"
 #include "apiserver/worker.h"
 #include "base/bytes.h"
-#include "kinds/core/each_container.h"
+#include "api/kinds/core/each_container.h"
 #include "net/websocket.h"
 
 namespace apiserver {

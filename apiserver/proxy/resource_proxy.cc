@@ -16,7 +16,7 @@
 #include "apiserver/proxy/pass_on.h"
 #include "apiserver/worker.h"
 #include "base/random.h"
-#include "kinds/addresses.h"
+#include "api/kinds/addresses.h"
 #include "net/resolver.h"
 #include "net/websocket.h"
 

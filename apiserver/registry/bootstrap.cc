@@ -19,7 +19,7 @@
 #include "apiserver/server.h"
 #include "base/file.h"
 #include "base/log.h"
-#include "kinds/scheduling.h"
+#include "api/kinds/scheduling.h"
 
 namespace apiserver {
 

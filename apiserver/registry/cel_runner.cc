@@ -4,6 +4,8 @@
 #include <string>
 #include <utility>
 
+#include "api/schema/cel/deadline.h"
+#include "api/schema/custom_resource.h"
 #include "api/util.h"
 #include "apiserver/auth/authorizer.h"
 #include "apiserver/flow/phase.h"
@@ -11,8 +13,6 @@
 #include "base/account.h"
 #include "base/check.h"
 #include "base/virtual_time.h"
-#include "schema/cel/deadline.h"
-#include "schema/custom_resource.h"
 
 namespace apiserver {
 namespace {

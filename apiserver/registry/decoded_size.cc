@@ -2,9 +2,9 @@
 
 #include <fmt/format.h>
 
+#include "api/kinds/kind_rules.h"
 #include "api/proto/core_v1_pod.pb.h"
 #include "api/status.h"
-#include "kinds/kind_rules.h"
 
 namespace apiserver {
 namespace {

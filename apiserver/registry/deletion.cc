@@ -3,7 +3,7 @@
 #include <algorithm>
 
 #include "base/later.h"
-#include "kinds/kind_rules.h"
+#include "api/kinds/kind_rules.h"
 
 namespace apiserver {
 namespace {

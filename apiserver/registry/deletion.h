@@ -1,7 +1,7 @@
 #pragma once
 // How objects end: what holds them back, and what becomes of those that they own. Pure.
 
-#include "client/client.h"
+#include "api/client/client.h"
 
 namespace apiserver {
 

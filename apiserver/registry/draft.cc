@@ -3,11 +3,11 @@
 #include "api/codec/envelope.h"
 #include "api/codec/equal.h"
 #include "api/codec/wire.h"
+#include "api/kinds/kind_rules.h"
 #include "api/release.h"
+#include "api/schema/settled_spec.h"
 #include "api/shared_spec.h"
 #include "api/util.h"
-#include "kinds/kind_rules.h"
-#include "schema/settled_spec.h"
 
 namespace apiserver {
 namespace {

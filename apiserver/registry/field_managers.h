@@ -1,6 +1,6 @@
 #pragma once
 // Whose an object's fields are: keeps metadata.managedFields as objects are written, and carries
-// out server-side apply (schema/apply). Pure but for the clock.
+// out server-side apply (api/schema/apply). Pure but for the clock.
 
 #include <boost/json/value.hpp>
 #include <memory>

@@ -3,7 +3,7 @@
 #include <fmt/format.h>
 
 #include "api/status.h"
-#include "kinds/kind_rules.h"
+#include "api/kinds/kind_rules.h"
 
 namespace apiserver {
 

@@ -1,8 +1,8 @@
 #include "apiserver/registry/in_schema.h"
 
+#include "api/schema/custom_resource.h"
 #include "api/status.h"
 #include "api/util.h"
-#include "schema/custom_resource.h"
 
 namespace apiserver {
 namespace {

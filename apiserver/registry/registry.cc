@@ -12,10 +12,10 @@
 #include "apiserver/registry/in_schema.h"
 #include "apiserver/registry/in_term.h"
 #include "base/clock.h"
-#include "kinds/kind_rules.h"
+#include "api/kinds/kind_rules.h"
 #include "kvstore/compare.h"
 #include "kvstore/errors.h"
-#include "schema/custom_resource.h"
+#include "api/schema/custom_resource.h"
 
 namespace apiserver {
 

@@ -17,7 +17,7 @@
 #include "apiserver/cache/object_cache.h"
 #include "apiserver/defaults.h"
 #include "apiserver/registry/key_queues.h"
-#include "client/client.h"
+#include "api/client/client.h"
 #include "kvstore/client.h"
 
 namespace net {

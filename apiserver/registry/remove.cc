@@ -14,11 +14,11 @@
 #include "apiserver/registry/identity.h"
 #include "apiserver/registry/registry.h"
 #include "base/log.h"
-#include "kinds/kind_rules.h"
+#include "api/kinds/kind_rules.h"
 #include "kvstore/errors.h"
 #include "kvstore/reserve.h"
-#include "schema/conversion/conversion.h"
-#include "schema/custom_resource.h"
+#include "api/schema/conversion/conversion.h"
+#include "api/schema/custom_resource.h"
 
 namespace apiserver {
 

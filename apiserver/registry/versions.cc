@@ -4,8 +4,8 @@
 #include "api/status.h"
 #include "api/util.h"
 #include "apiserver/registry/registry.h"
-#include "kinds/kind_rules.h"
-#include "schema/conversion/conversion.h"
+#include "api/kinds/kind_rules.h"
+#include "api/schema/conversion/conversion.h"
 
 namespace apiserver {
 

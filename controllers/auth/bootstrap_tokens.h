@@ -8,7 +8,7 @@
 #include <string>
 
 #include "api/proto/core_v1_config.pb.h"
-#include "client/controller.h"
+#include "api/client/controller.h"
 #include "controllers/pod_util.h"
 
 namespace controllers {

@@ -9,7 +9,7 @@
 #include "api/status.h"
 #include "api/util.h"
 #include "base/later.h"
-#include "kinds/pem.h"
+#include "api/kinds/pem.h"
 
 namespace controllers {
 namespace {

@@ -8,7 +8,7 @@
 #include <string>
 #include <vector>
 
-#include "client/controller.h"
+#include "api/client/controller.h"
 #include "controllers/settings.h"
 
 namespace controllers {

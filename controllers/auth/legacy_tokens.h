@@ -7,7 +7,7 @@
 #include <functional>
 #include <memory>
 
-#include "client/controller.h"
+#include "api/client/controller.h"
 #include "controllers/pod_util.h"
 
 namespace controllers {

@@ -5,7 +5,7 @@
 #include <memory>
 #include <string>
 
-#include "client/controller.h"
+#include "api/client/controller.h"
 #include "controllers/auth/authority.h"
 
 namespace controllers {

@@ -3,7 +3,7 @@
 
 #include <memory>
 
-#include "client/controller.h"
+#include "api/client/controller.h"
 
 namespace controllers {
 

@@ -7,7 +7,7 @@
 #include <string>
 
 #include "base/jws.h"
-#include "client/controller.h"
+#include "api/client/controller.h"
 #include "controllers/auth/authority.h"
 
 namespace controllers {

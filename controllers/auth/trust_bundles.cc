@@ -8,7 +8,7 @@
 #include "base/sha256.h"
 #include "controllers/own_informer.h"
 #include "controllers/uncached.h"
-#include "kinds/pem.h"
+#include "api/kinds/pem.h"
 
 namespace controllers {
 namespace {

@@ -4,7 +4,7 @@
 
 #include <memory>
 
-#include "client/controller.h"
+#include "api/client/controller.h"
 #include "controllers/auth/authority.h"
 
 namespace controllers {

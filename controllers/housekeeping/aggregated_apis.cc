@@ -5,10 +5,10 @@
 #include <algorithm>
 #include <boost/json.hpp>
 
+#include "api/client/batch.h"
+#include "api/client/query.h"
 #include "api/proto/apiregistration_v1.pb.h"
 #include "api/status.h"
-#include "client/batch.h"
-#include "client/query.h"
 
 namespace controllers {
 namespace {

@@ -13,7 +13,7 @@
 #include <string>
 #include <vector>
 
-#include "client/informer.h"
+#include "api/client/informer.h"
 
 namespace controllers {
 

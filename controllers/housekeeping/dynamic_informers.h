@@ -7,7 +7,7 @@
 #include <memory>
 #include <vector>
 
-#include "client/informer.h"
+#include "api/client/informer.h"
 
 namespace controllers {
 

@@ -8,7 +8,7 @@
 #include "base/log.h"
 #include "base/lru_cache.h"
 #include "base/planted_cluster.h"
-#include "client/batch.h"
+#include "api/client/batch.h"
 #include "controllers/housekeeping/owner_graph.h"
 #include "controllers/patches.h"
 #include "controllers/selector_index.h"

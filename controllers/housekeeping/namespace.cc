@@ -14,7 +14,7 @@
 #include "api/util.h"
 #include "base/conditions.h"
 #include "base/log.h"
-#include "client/batch.h"
+#include "api/client/batch.h"
 #include "controllers/custom_resources.h"
 #include "controllers/housekeeping/aggregated_apis.h"
 

@@ -4,10 +4,10 @@
 
 #include <algorithm>
 
+#include "api/client/object_cache.h"
 #include "api/release.h"
 #include "api/status.h"
 #include "base/planted_cluster.h"
-#include "client/object_cache.h"
 #include "controllers/custom_resources.h"
 
 namespace controllers {

@@ -9,10 +9,10 @@
 #include <string>
 #include <vector>
 
-#include "client/informer.h"
+#include "api/client/informer.h"
+#include "api/schema/custom_resource.h"
 #include "controllers/housekeeping/aggregated_apis.h"
 #include "controllers/housekeeping/dynamic_informers.h"
-#include "schema/custom_resource.h"
 
 namespace controllers {
 

@@ -2,7 +2,7 @@
 
 #include "api/proto/admissionregistration_v1.pb.h"
 #include "controllers/custom_resources.h"
-#include "kinds/policy_types.h"
+#include "api/kinds/policy_types.h"
 #include "controllers/patches.h"
 
 namespace controllers {

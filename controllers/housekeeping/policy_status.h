@@ -1,10 +1,10 @@
 #pragma once
 // The controller that says in a ValidatingAdmissionPolicy's status whether its expressions fit the
-// kinds that it is for (kinds/policy_types.h).
+// kinds that it is for (api/kinds/policy_types.h).
 
 #include <memory>
 
-#include "client/controller.h"
+#include "api/client/controller.h"
 
 namespace controllers {
 

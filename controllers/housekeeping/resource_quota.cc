@@ -7,12 +7,12 @@
 #include "api/status.h"
 #include "api/util.h"
 #include "base/clock.h"
-#include "client/object_cache.h"
-#include "client/write_barrier.h"
+#include "api/client/object_cache.h"
+#include "api/client/write_barrier.h"
 #include "controllers/custom_resources.h"
 #include "controllers/housekeeping/dynamic_informers.h"
 #include "controllers/selector_index.h"
-#include "kinds/core/quota_usage.h"
+#include "api/kinds/core/quota_usage.h"
 
 namespace controllers {
 namespace {

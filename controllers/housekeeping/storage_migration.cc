@@ -7,7 +7,7 @@
 #include "api/proto/storagemigration_v1.pb.h"
 #include "api/status.h"
 #include "api/util.h"
-#include "client/batch.h"
+#include "api/client/batch.h"
 #include "controllers/custom_resources.h"
 
 namespace controllers {

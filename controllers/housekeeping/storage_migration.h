@@ -5,7 +5,7 @@
 
 #include <memory>
 
-#include "client/controller.h"
+#include "api/client/controller.h"
 
 namespace controllers {
 

@@ -7,7 +7,7 @@
 
 #include "base/result.h"
 #include "controllers/settings.h"
-#include "kinds/addresses.h"
+#include "api/kinds/addresses.h"
 
 namespace controllers {
 

@@ -8,8 +8,8 @@
 
 #include "api/status.h"
 #include "api/util.h"
-#include "client/write_barrier.h"
-#include "kinds/addresses.h"
+#include "api/client/write_barrier.h"
+#include "api/kinds/addresses.h"
 
 namespace controllers {
 namespace {

@@ -8,8 +8,8 @@
 
 #include "api/proto/core_v1_service.pb.h"
 #include "api/proto/discovery_v1.pb.h"
-#include "client/controller.h"
-#include "client/events.h"
+#include "api/client/controller.h"
+#include "api/client/events.h"
 
 namespace controllers {
 

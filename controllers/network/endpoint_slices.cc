@@ -1,10 +1,10 @@
 #include <algorithm>
 #include <optional>
 
+#include "api/client/batch.h"
+#include "api/client/write_barrier.h"
 #include "api/status.h"
 #include "api/util.h"
-#include "client/batch.h"
-#include "client/write_barrier.h"
 #include "controllers/network/endpoints.h"
 #include "controllers/network/service_controller.h"
 #include "controllers/network/topology_hints.h"

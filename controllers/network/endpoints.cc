@@ -4,7 +4,7 @@
 
 #include "api/status.h"
 #include "api/util.h"
-#include "client/write_barrier.h"
+#include "api/client/write_barrier.h"
 #include "controllers/network/service_controller.h"
 #include "controllers/uncached.h"
 

@@ -6,8 +6,8 @@
 #include <string>
 #include <vector>
 
-#include "client/controller.h"
-#include "client/events.h"
+#include "api/client/controller.h"
+#include "api/client/events.h"
 #include "controllers/network/address_blocks.h"
 
 namespace controllers {

@@ -6,7 +6,7 @@
 #include <memory>
 #include <string>
 
-#include "client/controller.h"
+#include "api/client/controller.h"
 #include "controllers/network/endpoints.h"
 #include "controllers/pod_util.h"
 #include "controllers/selector_index.h"

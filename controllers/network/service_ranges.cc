@@ -4,7 +4,7 @@
 
 #include "api/conditions.h"
 #include "api/util.h"
-#include "kinds/addresses.h"
+#include "api/kinds/addresses.h"
 #include "controllers/patches.h"
 
 namespace controllers {

@@ -6,7 +6,7 @@
 #include <vector>
 
 #include "api/proto/networking_v1.pb.h"
-#include "client/controller.h"
+#include "api/client/controller.h"
 
 namespace controllers {
 

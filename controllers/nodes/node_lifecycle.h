@@ -9,8 +9,8 @@
 #include <optional>
 
 #include "api/proto/core_v1_node.pb.h"
-#include "client/controller.h"
-#include "client/events.h"
+#include "api/client/controller.h"
+#include "api/client/events.h"
 #include "controllers/pod_util.h"
 #include "controllers/settings.h"
 

@@ -7,7 +7,7 @@
 
 #include <memory>
 
-#include "client/controller.h"
+#include "api/client/controller.h"
 #include "controllers/settings.h"
 
 namespace controllers {

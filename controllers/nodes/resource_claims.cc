@@ -7,7 +7,7 @@
 
 #include "api/status.h"
 #include "api/util.h"
-#include "client/write_barrier.h"
+#include "api/client/write_barrier.h"
 #include "controllers/pod_util.h"
 #include "controllers/uncached.h"
 

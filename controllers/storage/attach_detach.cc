@@ -18,7 +18,7 @@
 #include "api/volume_binding.h"
 #include "base/clock.h"
 #include "base/planted_cluster.h"
-#include "client/write_barrier.h"
+#include "api/client/write_barrier.h"
 #include "controllers/storage/attachment_view.h"
 #include "controllers/storage/volumes.h"
 #include "controllers/uncached.h"

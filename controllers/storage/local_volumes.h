@@ -2,8 +2,8 @@
 // The provisioner of the default StorageClass of Coxswain's workers. It creates and deletes the
 // PVs, and the workers their directories (api/worker_names.h).
 
-#include "client/controller.h"
-#include "client/events.h"
+#include "api/client/controller.h"
+#include "api/client/events.h"
 
 namespace controllers {
 

@@ -14,12 +14,12 @@
 #include "api/util.h"
 #include "api/volume_binding.h"
 #include "base/planted_cluster.h"
-#include "client/write_barrier.h"
+#include "api/client/write_barrier.h"
 #include "controllers/pod_util.h"
 #include "controllers/storage/volume_reclaim.h"
 #include "controllers/storage/volumes.h"
 #include "controllers/uncached.h"
-#include "kinds/default_class.h"
+#include "api/kinds/default_class.h"
 
 namespace controllers {
 namespace {

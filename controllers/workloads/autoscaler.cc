@@ -9,7 +9,7 @@
 #include "api/selector.h"
 #include "api/util.h"
 #include "base/log.h"
-#include "client/write_barrier.h"
+#include "api/client/write_barrier.h"
 #include "controllers/selector_index.h"
 #include "controllers/workloads/autoscaler_limits.h"
 #include "controllers/workloads/autoscaler_metrics.h"

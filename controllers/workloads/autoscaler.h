@@ -8,8 +8,8 @@
 #include <string>
 
 #include "api/proto/autoscaling_v2.pb.h"
-#include "client/controller.h"
-#include "client/events.h"
+#include "api/client/controller.h"
+#include "api/client/events.h"
 #include "controllers/settings.h"
 
 namespace controllers {

@@ -8,7 +8,7 @@
 #include "api/util.h"
 #include "base/later.h"
 #include "base/metrics.h"
-#include "client/write_barrier.h"
+#include "api/client/write_barrier.h"
 #include "controllers/uncached.h"
 #include "controllers/workloads/cron_plan.h"
 #include "controllers/workloads/job_status.h"

@@ -6,7 +6,7 @@
 
 #include "api/util.h"
 #include "base/clock.h"
-#include "client/write_barrier.h"
+#include "api/client/write_barrier.h"
 #include "controllers/workloads/daemon_plan.h"
 #include "controllers/workloads/owned_pods.h"
 #include "controllers/workloads/revisions.h"

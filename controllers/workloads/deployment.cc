@@ -8,7 +8,7 @@
 #include "api/selector.h"
 #include "api/status.h"
 #include "api/util.h"
-#include "client/write_barrier.h"
+#include "api/client/write_barrier.h"
 #include "controllers/pod_util.h"
 #include "controllers/selector_index.h"
 #include "controllers/uncached.h"

@@ -9,7 +9,7 @@
 #include "api/status.h"
 #include "api/util.h"
 #include "base/planted_cluster.h"
-#include "client/write_barrier.h"
+#include "api/client/write_barrier.h"
 #include "controllers/patches.h"
 #include "controllers/selector_index.h"
 #include "controllers/uncached.h"

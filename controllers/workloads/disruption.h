@@ -9,8 +9,8 @@
 
 #include "api/proto/core_v1_pod.pb.h"
 #include "api/proto/policy_v1.pb.h"
-#include "client/controller.h"
-#include "client/events.h"
+#include "api/client/controller.h"
+#include "api/client/events.h"
 #include "controllers/pod_util.h"
 
 namespace controllers {

@@ -5,8 +5,8 @@
 
 #include <memory>
 
-#include "client/controller.h"
-#include "client/events.h"
+#include "api/client/controller.h"
+#include "api/client/events.h"
 
 namespace controllers {
 

@@ -11,7 +11,7 @@
 #include "api/quantity.h"
 #include "api/status.h"
 #include "base/duration.h"
-#include "client/query.h"
+#include "api/client/query.h"
 
 namespace controllers {
 namespace {

@@ -7,7 +7,7 @@
 #include <memory>
 #include <string>
 
-#include "client/client.h"
+#include "api/client/client.h"
 #include "controllers/workloads/autoscaler_usage.h"
 
 namespace controllers {

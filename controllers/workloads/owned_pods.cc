@@ -4,8 +4,8 @@
 
 #include "api/status.h"
 #include "base/clock.h"
-#include "client/batch.h"
-#include "client/write_barrier.h"
+#include "api/client/batch.h"
+#include "api/client/write_barrier.h"
 #include "controllers/patches.h"
 #include "controllers/pod_util.h"
 #include "controllers/workloads/copies.h"

@@ -12,9 +12,9 @@
 #include <vector>
 
 #include "api/selector.h"
-#include "client/client.h"
-#include "client/events.h"
-#include "client/workqueue.h"
+#include "api/client/client.h"
+#include "api/client/events.h"
+#include "api/client/workqueue.h"
 #include "controllers/pod_util.h"
 #include "controllers/selector_index.h"
 

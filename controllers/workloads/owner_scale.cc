@@ -7,7 +7,7 @@
 #include "api/proto/core_v1_replicationcontroller.pb.h"
 #include "api/status.h"
 #include "controllers/custom_resources.h"
-#include "kinds/kind_rules.h"
+#include "api/kinds/kind_rules.h"
 
 namespace controllers {
 namespace {

@@ -5,8 +5,8 @@
 #include <memory>
 #include <string>
 
-#include "client/informer.h"
-#include "schema/custom_resource.h"
+#include "api/client/informer.h"
+#include "api/schema/custom_resource.h"
 
 namespace controllers {
 

@@ -6,7 +6,7 @@
 #include "api/release.h"
 #include "api/util.h"
 #include "base/clock.h"
-#include "client/write_barrier.h"
+#include "api/client/write_barrier.h"
 #include "controllers/workloads/pods_to_delete.h"
 
 namespace controllers {

@@ -8,8 +8,8 @@
 #include <vector>
 
 #include "api/selector.h"
-#include "client/controller.h"
-#include "client/events.h"
+#include "api/client/controller.h"
+#include "api/client/events.h"
 #include "controllers/workloads/owned_pods.h"
 
 namespace controllers {

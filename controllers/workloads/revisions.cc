@@ -10,7 +10,7 @@
 #include "api/status.h"
 #include "api/util.h"
 #include "controllers/pod_util.h"
-#include "kinds/defaults.h"
+#include "api/kinds/defaults.h"
 
 namespace controllers {
 namespace {

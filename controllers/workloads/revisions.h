@@ -9,8 +9,8 @@
 
 #include "api/proto/apps_v1.pb.h"
 #include "api/selector.h"
-#include "client/client.h"
-#include "client/workqueue.h"
+#include "api/client/client.h"
+#include "api/client/workqueue.h"
 #include "controllers/selector_index.h"
 
 namespace controllers {

@@ -9,7 +9,7 @@
 #include "api/codec/json.h"
 #include "api/quantity.h"
 #include "api/util.h"
-#include "kinds/defaults.h"
+#include "api/kinds/defaults.h"
 
 namespace controllers {
 

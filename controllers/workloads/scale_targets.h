@@ -6,8 +6,8 @@
 #include <string>
 
 #include "api/proto/autoscaling_v1.pb.h"
-#include "client/informer.h"
-#include "schema/custom_resource.h"
+#include "api/client/informer.h"
+#include "api/schema/custom_resource.h"
 
 namespace controllers {
 

@@ -4,12 +4,12 @@
 
 #include <cstdlib>
 
+#include "api/client/batch.h"
 #include "base/bytes.h"
 #include "base/clock.h"
 #include "base/conditions.h"
 #include "base/log.h"
 #include "base/random.h"
-#include "client/batch.h"
 #include "hosts/coordination/requests.h"
 #include "hosts/keys/join.h"
 #include "hosts/node/cluster_keys.h"

@@ -6,8 +6,8 @@
 #include <boost/json.hpp>
 #include <filesystem>
 
+#include "api/client/kubeconfig.h"
 #include "base/file.h"
-#include "client/kubeconfig.h"
 #include "hosts/balancer/syntax_check.h"
 #include "hosts/node/config_check.h"
 #include "hosts/node/host_api.h"

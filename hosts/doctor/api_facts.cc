@@ -4,10 +4,10 @@
 
 #include <boost/json.hpp>
 
+#include "api/client/kubeconfig.h"
 #include "base/bytes.h"
 #include "base/candidate.h"
 #include "base/counted.h"
-#include "client/kubeconfig.h"
 #include "hosts/keys/join_service.h"
 #include "hosts/system/http_call.h"
 #include "hosts/system/retry.h"

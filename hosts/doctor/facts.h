@@ -4,7 +4,7 @@
 
 #include <optional>
 
-#include "client/diagnostics/status_json.h"
+#include "api/client/diagnostics/status_json.h"
 #include "hosts/agent/process_report.h"
 #include "hosts/agent/server_probe.h"
 #include "hosts/node/host_record.h"

@@ -5,8 +5,8 @@
 #include <future>
 #include <set>
 
+#include "api/client/kubeconfig.h"
 #include "base/file.h"
-#include "client/kubeconfig.h"
 #include "hosts/doctor/api_facts.h"
 #include "hosts/doctor/checks.h"
 #include "hosts/local/cluster.h"

@@ -6,11 +6,11 @@
 #include <filesystem>
 #include <set>
 
+#include "api/client/kubeconfig.h"
 #include "api/codec/quote.h"
 #include "base/counted.h"
 #include "base/file.h"
 #include "base/jws.h"
-#include "client/kubeconfig.h"
 #include "hosts/keys/host_files.h"
 #include "hosts/node/node_call.h"
 #include "hosts/system/own_address.h"

@@ -4,11 +4,11 @@
 
 #include <boost/json.hpp>
 
+#include "api/client/kubeconfig.h"
 #include "base/ports.h"
 #include "base/program.h"
 #include "base/random.h"
 #include "base/seal.h"
-#include "client/kubeconfig.h"
 #include "hosts/agent/server_probe.h"
 #include "hosts/doctor/api_facts.h"
 #include "hosts/migration/migrating_node.h"

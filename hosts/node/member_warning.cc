@@ -5,7 +5,7 @@
 
 #include <algorithm>
 
-#include "client/diagnostics/status_json.h"
+#include "api/client/diagnostics/status_json.h"
 #include "hosts/system/http_call.h"
 #include "kvstore/drained.h"
 

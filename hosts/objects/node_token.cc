@@ -12,7 +12,7 @@
 #include "base/blocking.h"
 #include "base/bytes.h"
 #include "base/sha256.h"
-#include "client/http_client.h"
+#include "api/client/http_client.h"
 #include "hosts/objects/derived_objects.h"
 #include "hosts/system/retry.h"
 

@@ -2,12 +2,12 @@
 
 #include <boost/json.hpp>
 
+#include "api/client/kubeconfig.h"
 #include "base/bytes.h"
 #include "base/file.h"
 #include "base/random.h"
 #include "base/seal.h"
 #include "base/sha256.h"
-#include "client/kubeconfig.h"
 #include "hosts/engine/joint_change.h"
 #include "hosts/keys/key_handover.h"
 #include "hosts/keys/quorum_time.h"

@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "api/address_range.h"
+#include "api/client/election_defaults.h"
 #include "api/release.h"
 #include "apiserver/admission/options.h"
 #include "apiserver/audit/options.h"
@@ -16,7 +17,6 @@
 #include "apiserver/defaults.h"
 #include "apiserver/encryption/options.h"
 #include "apiserver/flow/options.h"
-#include "client/election_defaults.h"
 #include "controllers/settings.h"
 #include "hosts/keys/keyring.h"
 #include "hosts/settings/role_serving.h"

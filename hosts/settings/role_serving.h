@@ -6,8 +6,8 @@
 #include <string>
 #include <vector>
 
+#include "api/client/diagnostics/serving_options.h"
 #include "base/result.h"
-#include "client/diagnostics/serving_options.h"
 #include "net/tls_files.h"
 
 namespace tools {

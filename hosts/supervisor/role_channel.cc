@@ -10,9 +10,9 @@
 #include <cerrno>
 #include <csignal>
 
+#include "api/client/diagnostics/status_json.h"
 #include "base/check.h"
 #include "base/quarantine.h"
-#include "client/diagnostics/status_json.h"
 
 namespace tools {
 

@@ -7,6 +7,7 @@
 #include <boost/asio/redirect_error.hpp>
 #include <csignal>
 
+#include "api/client/events.h"
 #include "api/proto/coordination_v1.pb.h"
 #include "base/beat.h"
 #include "base/blocking.h"
@@ -15,7 +16,6 @@
 #include "base/metrics.h"
 #include "base/program.h"
 #include "base/random.h"
-#include "client/events.h"
 #include "hosts/coordination/key_changes.h"
 #include "hosts/coordination/presence.h"
 #include "hosts/supervisor/quarantine.h"

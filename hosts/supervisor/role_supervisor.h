@@ -10,7 +10,7 @@
 #include <string>
 #include <vector>
 
-#include "client/client.h"
+#include "api/client/client.h"
 #include "hosts/supervisor/role_channel.h"
 #include "kvstore/client.h"
 

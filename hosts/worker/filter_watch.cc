@@ -2,10 +2,10 @@
 
 #include <algorithm>
 
+#include "api/client/http_client.h"
+#include "api/client/informer.h"
 #include "api/ip.h"
 #include "api/proto/networking_v1.pb.h"
-#include "client/http_client.h"
-#include "client/informer.h"
 #include "hosts/system/own_address.h"
 #include "hosts/worker/filter_rules.h"
 #include "hosts/worker/node_credentials.h"

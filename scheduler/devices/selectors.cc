@@ -4,7 +4,7 @@
 #include <limits>
 #include <map>
 
-#include "schema/cel/deadline.h"
+#include "api/schema/cel/deadline.h"
 
 namespace scheduler {
 namespace {

@@ -9,7 +9,7 @@
 #include "api/proto/resource_v1.pb.h"
 #include "base/lru_cache.h"
 #include "base/result.h"
-#include "schema/cel/program.h"
+#include "api/schema/cel/program.h"
 
 namespace scheduler {
 

@@ -1,4 +1,4 @@
 // What most files of the room include, compiled once.
-#include "client/pch/client_pch.h"
+#include "api/client/pch/client_pch.h"
 #include "scheduler/configuration.pb.h"
 #include "scheduler/plugins/plugins.h"

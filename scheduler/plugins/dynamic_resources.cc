@@ -14,7 +14,7 @@
 #include "scheduler/devices/extended_resources.h"
 #include "scheduler/devices/pod_claims.h"
 #include "scheduler/plugins/plugins.h"
-#include "schema/cel/deadline.h"
+#include "api/schema/cel/deadline.h"
 
 namespace scheduler {
 namespace {

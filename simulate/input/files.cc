@@ -5,11 +5,11 @@
 #include <filesystem>
 
 #include "api/codec/envelope.h"
+#include "api/schema/conversion/conversion.h"
 #include "apiserver/cache/stored_object.h"
 #include "base/ascii.h"
 #include "base/file.h"
 #include "kvstore/backup/snapshot_file.h"
-#include "schema/conversion/conversion.h"
 #include "simulate/input/archive.h"
 #include "simulate/input/documents.h"
 #include "simulate/input/kustomization.h"

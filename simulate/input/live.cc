@@ -1,11 +1,11 @@
 #include <fmt/format.h>
 
+#include "api/client/http_client.h"
+#include "api/client/kubeconfig.h"
+#include "api/client/query.h"
 #include "api/status.h"
 #include "base/blocking.h"
 #include "base/counted.h"
-#include "client/http_client.h"
-#include "client/kubeconfig.h"
-#include "client/query.h"
 #include "simulate/input/sources.h"
 
 namespace simulate {

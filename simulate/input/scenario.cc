@@ -9,7 +9,7 @@
 #include "api/quantity.h"
 #include "api/selector.h"
 #include "base/counted.h"
-#include "hollow/hollow_nodes.h"
+#include "simulate/hollow/hollow_nodes.h"
 #include "simulate/input/sources.h"
 
 namespace simulate {

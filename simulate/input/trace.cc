@@ -14,7 +14,7 @@
 #include "api/quantity.h"
 #include "base/counted.h"
 #include "base/file.h"
-#include "hollow/hollow_pods.h"
+#include "simulate/hollow/hollow_pods.h"
 #include "simulate/input/documents.h"
 #include "simulate/input/field.h"
 #include "simulate/input/input.h"

@@ -1,15 +1,15 @@
 #include <algorithm>
 
+#include "api/kinds/kind.h"
 #include "api/proto/node_v1.pb.h"
 #include "api/proto/scheduling_v1.pb.h"
 #include "api/util.h"
 #include "api/volume_binding.h"
 #include "controllers/pod_util.h"
 #include "controllers/workloads/revisions.h"
-#include "hollow/hollow_nodes.h"
-#include "hollow/hollow_objects.h"
-#include "hollow/hollow_pods.h"
-#include "kinds/kind.h"
+#include "simulate/hollow/hollow_nodes.h"
+#include "simulate/hollow/hollow_objects.h"
+#include "simulate/hollow/hollow_pods.h"
 #include "simulate/model/dump.h"
 #include "simulate/model/nodes.h"
 

@@ -6,11 +6,11 @@
 #include <cmath>
 
 #include "api/codec/json.h"
+#include "api/kinds/kind.h"
 #include "api/node_affinity.h"
 #include "api/selector.h"
-#include "hollow/hollow_objects.h"
-#include "kinds/kind.h"
 #include "scheduler/resources.h"
+#include "simulate/hollow/hollow_objects.h"
 #include "simulate/model/custom_workloads.h"
 #include "simulate/model/nodes.h"
 

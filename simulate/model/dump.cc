@@ -6,11 +6,11 @@
 #include <algorithm>
 
 #include "api/codec/json.h"
+#include "api/kinds/kind.h"
 #include "api/names.h"
 #include "api/proto/batch_v1.pb.h"
 #include "api/proto/core_v1_replicationcontroller.pb.h"
-#include "kinds/kind.h"
-#include "schema/conversion/conversion.h"
+#include "api/schema/conversion/conversion.h"
 
 namespace simulate {
 namespace {

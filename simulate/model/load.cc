@@ -5,7 +5,7 @@
 #include "api/codec/scalars.h"
 #include "api/util.h"
 #include "controllers/pod_util.h"
-#include "hollow/hollow_usage.h"
+#include "simulate/hollow/hollow_usage.h"
 
 namespace simulate {
 

@@ -3,11 +3,11 @@
 #include <algorithm>
 
 #include "api/proto/storage_v1.pb.h"
+#include "api/schema/conversion/conversion.h"
 #include "api/selector.h"
 #include "api/volume_binding.h"
 #include "controllers/pod_util.h"
-#include "hollow/hollow_nodes.h"
-#include "schema/conversion/conversion.h"
+#include "simulate/hollow/hollow_nodes.h"
 
 namespace simulate {
 namespace {

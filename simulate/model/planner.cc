@@ -4,10 +4,10 @@
 
 #include <algorithm>
 
+#include "api/kinds/kind.h"
 #include "api/node_affinity.h"
 #include "api/proto/core_v1_event.pb.h"
 #include "controllers/pod_util.h"
-#include "kinds/kind.h"
 #include "scheduler/filtering.h"
 #include "simulate/model/nodes.h"
 

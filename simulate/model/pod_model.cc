@@ -8,7 +8,7 @@
 #include "api/util.h"
 #include "controllers/pod_util.h"
 #include "controllers/workloads/revisions.h"
-#include "hollow/hollow_pods.h"
+#include "simulate/hollow/hollow_pods.h"
 
 namespace simulate {
 namespace {

@@ -5,7 +5,7 @@
 #include <optional>
 
 #include "api/selector.h"
-#include "hollow/hollow_nodes.h"
+#include "simulate/hollow/hollow_nodes.h"
 #include "simulate/model/dump.h"
 
 namespace simulate {

@@ -7,9 +7,9 @@ import sys
 from collections.abc import Iterator
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
-FOLDERS = ("api", "apiserver", "client", "controllers", "kinds", "scheduler", "schema")
+FOLDERS = ("api", "apiserver", "controllers", "scheduler")
 # The parsers, CEL's views of parsed values, and what reads the administrator's files.
-EXEMPT = ("api/codec/", "schema/cel/", "scheduler/plugins/plugins.h", "apiserver/proxy/front_proxy.h")
+EXEMPT = ("api/codec/", "api/schema/cel/", "scheduler/plugins/plugins.h", "apiserver/proxy/front_proxy.h")
 CALL = re.compile(r"(?:(?<![\w:])(?:api::)?(?:parse_json|from_json)|json::parse)\(([^;]*);")
 
 

@@ -8,8 +8,8 @@
 #include "apiserver/admission/admission.h"
 #include "apiserver/admission/plugin.h"
 #include "base/file.h"
-#include "kinds/kind.h"
-#include "schema/conversion/conversion.h"
+#include "api/kinds/kind.h"
+#include "api/schema/conversion/conversion.h"
 #include "test/apiserver/object_fixture.h"
 #include "test/support/source_root.h"
 

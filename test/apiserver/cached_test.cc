@@ -8,11 +8,11 @@
 
 #include "api/codec/envelope.h"
 #include "api/codec/json.h"
+#include "api/kinds/selectable.h"
 #include "api/proto/core_v1_pod.pb.h"
 #include "api/util.h"
 #include "apiserver/operations/watch.h"
 #include "base/virtual_time.h"
-#include "kinds/selectable.h"
 #include "kvstore/mvcc/record.h"
 
 namespace apiserver {

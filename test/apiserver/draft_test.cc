@@ -4,6 +4,7 @@
 
 #include "api/codec/envelope.h"
 #include "api/codec/wire.h"
+#include "api/kinds/kind.h"
 #include "api/proto/core_v1_pod.pb.h"
 #include "api/shared_spec.h"
 #include "api/util.h"
@@ -13,7 +14,6 @@
 #include "apiserver/registry/field_managers.h"
 #include "base/crc32c.h"
 #include "base/virtual_time.h"
-#include "kinds/kind.h"
 #include "test/api/random_objects.h"
 #include "test/apiserver/registry_fixture.h"
 

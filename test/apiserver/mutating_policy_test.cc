@@ -6,7 +6,7 @@
 
 #include "api/codec/json.h"
 #include "apiserver/admission/policy.h"
-#include "kinds/kind_rules.h"
+#include "api/kinds/kind_rules.h"
 
 namespace apiserver {
 namespace {

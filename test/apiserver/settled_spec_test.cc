@@ -3,12 +3,12 @@
 
 #include <fmt/format.h>
 
+#include "api/kinds/kind_rules.h"
 #include "api/proto/custom.pb.h"
+#include "api/schema/custom_resource.h"
 #include "api/util.h"
 #include "apiserver/operations/patch.h"
 #include "base/virtual_time.h"
-#include "kinds/kind_rules.h"
-#include "schema/custom_resource.h"
 #include "test/apiserver/registry_fixture.h"
 
 namespace apiserver {

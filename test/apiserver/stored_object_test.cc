@@ -11,8 +11,8 @@
 #include "api/proto/core_v1_config.pb.h"
 #include "api/util.h"
 #include "apiserver/cache/cached.h"
-#include "kinds/defaults.h"
-#include "schema/custom_resource.h"
+#include "api/kinds/defaults.h"
+#include "api/schema/custom_resource.h"
 
 namespace apiserver {
 namespace {

@@ -20,7 +20,7 @@
 #include "base/coro.h"
 #include "kvstore/mvcc/event.h"
 #include "kvstore/mvcc/record.h"
-#include "schema/custom_resource.h"
+#include "api/schema/custom_resource.h"
 
 namespace apiserver {
 namespace {

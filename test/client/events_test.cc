@@ -1,4 +1,4 @@
-#include "client/events.h"
+#include "api/client/events.h"
 
 #include "api/proto/core_v1_pod.pb.h"
 #include "test/client/on_loop.h"

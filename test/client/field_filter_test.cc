@@ -1,4 +1,4 @@
-#include "client/field_filter.h"
+#include "api/client/field_filter.h"
 
 #include <gtest/gtest.h>
 

@@ -1,5 +1,5 @@
-#include "client/forwarding_client.h"
-#include "client/informer.h"
+#include "api/client/forwarding_client.h"
+#include "api/client/informer.h"
 
 #include "api/proto/core_v1_config.pb.h"
 #include "api/status.h"

@@ -1,8 +1,8 @@
-#include "client/leader_election.h"
+#include "api/client/leader_election.h"
 
 #include "api/proto/core_v1_config.pb.h"
 #include "api/status.h"
-#include "client/events.h"
+#include "api/client/events.h"
 #include "test/client/on_loop.h"
 #include "test/support/memory_api.h"
 

@@ -1,4 +1,4 @@
-#include "client/object_cache.h"
+#include "api/client/object_cache.h"
 
 #include <gtest/gtest.h>
 

@@ -1,4 +1,4 @@
-#include "client/diagnostics/scrape.h"
+#include "api/client/diagnostics/scrape.h"
 
 #include <google/protobuf/text_format.h>
 #include <google/protobuf/unknown_field_set.h>

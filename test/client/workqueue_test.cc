@@ -1,8 +1,8 @@
-#include "client/workqueue.h"
+#include "api/client/workqueue.h"
 
 #include <thread>
 
-#include "client/controller.h"
+#include "api/client/controller.h"
 #include "test/client/on_loop.h"
 
 namespace {

@@ -1,4 +1,4 @@
-#include "client/write_barrier.h"
+#include "api/client/write_barrier.h"
 
 #include <gtest/gtest.h>
 

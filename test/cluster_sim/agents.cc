@@ -1,10 +1,10 @@
 #include "test/cluster_sim/agents.h"
 
+#include "api/client/batch.h"
 #include "api/codec/yaml.h"
 #include "api/conditions.h"
 #include "api/proto/coordination_v1.pb.h"
 #include "api/util.h"
-#include "client/batch.h"
 #include "test/cluster_sim/faults.h"
 
 namespace cluster_sim {

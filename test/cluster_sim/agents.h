@@ -2,7 +2,7 @@
 // The programs around the control plane: kubelets, a CSI provisioner and attacher, and a DRA
 // driver. They read the true state, and write through the API after a random delay.
 
-#include "client/client.h"
+#include "api/client/client.h"
 #include "test/cluster_sim/state.h"
 
 namespace cluster_sim {

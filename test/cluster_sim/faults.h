@@ -4,8 +4,8 @@
 
 #include <functional>
 
+#include "api/client/client.h"
 #include "base/random.h"
-#include "client/client.h"
 #include "test/cluster_sim/knowledge.h"
 #include "test/cluster_sim/state.h"
 

@@ -1,9 +1,9 @@
 #include "test/cluster_sim/state.h"
 
 #include "api/codec/envelope.h"
+#include "api/schema/custom_resource.h"
 #include "api/selector.h"
 #include "api/volume_binding.h"
-#include "schema/custom_resource.h"
 
 namespace cluster_sim {
 namespace {

@@ -2,8 +2,8 @@
 // The steps of a story that are API requests. A step whose target does not exist, or that the API
 // server rejects, does nothing.
 
+#include "api/client/client.h"
 #include "base/random.h"
-#include "client/client.h"
 #include "test/cluster_sim/state.h"
 #include "test/cluster_sim/story.h"
 

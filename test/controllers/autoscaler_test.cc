@@ -1,6 +1,6 @@
 // Autoscalers on the real API; the metrics are the test's.
 
-#include "client/forwarding_client.h"
+#include "api/client/forwarding_client.h"
 #include "controllers/workloads/autoscaler.h"
 
 #include "api/codec/yaml.h"

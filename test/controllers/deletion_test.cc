@@ -10,7 +10,7 @@
 #include "controllers/housekeeping/garbage_collector.h"
 #include "controllers/housekeeping/namespace.h"
 #include "controllers/housekeeping/resource_quota.h"
-#include "schema/custom_resource.h"
+#include "api/schema/custom_resource.h"
 #include "test/controllers/fixture.h"
 #include "test/controllers/plans.h"
 

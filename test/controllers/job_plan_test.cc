@@ -10,7 +10,7 @@
 #include "api/codec/json.h"
 #include "api/codec/yaml.h"
 #include "controllers/workloads/job_status.h"
-#include "kinds/defaults.h"
+#include "api/kinds/defaults.h"
 
 namespace controllers {
 namespace {

@@ -11,8 +11,8 @@
 #include "api/proto/core_v1_node.pb.h"
 #include "api/proto/core_v1_pod.pb.h"
 #include "api/util.h"
-#include "client/controller.h"
-#include "client/events.h"
+#include "api/client/controller.h"
+#include "api/client/events.h"
 #include "test/client/on_loop.h"
 
 namespace apiserver {

@@ -5,7 +5,7 @@ sources = files(
   'manager_test.cc', 'node_lifecycle_test.cc', 'nodes_test.cc', 'replicaset_test.cc', 'resource_claims_test.cc', 'service_account_test.cc',
   'statefulset_test.cc', 'takeover_test.cc', 'load_balancer_plan_test.cc')
 controllers_test = executable('controllers_test', joined ? run_command(join, sources, check: true).stdout().strip().split('\n') : sources,
-  cpp_pch: '../../client/pch/client_pch.h',
+  cpp_pch: '../../api/client/pch/client_pch.h',
   link_with: source_root_lib,
   dependencies: [apiserver_dep, controllers_dep, memory_api_dep, dep_gtest])
 test('controllers', controllers_test, suite: 'unit', protocol: 'gtest', timeout: 900, priority: 1)

@@ -10,7 +10,7 @@
 #include "api/codec/yaml.h"
 #include "controllers/pod_util.h"
 #include "controllers/workloads/revisions.h"
-#include "kinds/defaults.h"
+#include "api/kinds/defaults.h"
 
 namespace controllers_test {
 

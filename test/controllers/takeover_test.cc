@@ -3,11 +3,11 @@
 
 #include "api/codec/yaml.h"
 #include "base/file.h"
-#include "client/forwarding_client.h"
+#include "api/client/forwarding_client.h"
 #include "controllers/all.h"
 #include "controllers/cache_options.h"
 #include "net/pki.h"
-#include "schema/cel/program.h"
+#include "api/schema/cel/program.h"
 #include "test/controllers/live_cluster.h"
 #include "test/support/source_root.h"
 

@@ -17,6 +17,10 @@
 #include "api/cron_schedule.h"
 #include "api/patch/patch.h"
 #include "api/quantity.h"
+#include "api/schema/cel/convert.h"
+#include "api/schema/cel/formats.h"
+#include "api/schema/cel/program.h"
+#include "api/schema/cel/regex.h"
 #include "api/selector.h"
 #include "api/status.h"
 #include "api/url.h"
@@ -27,10 +31,6 @@
 #include "net/chain_verifier.h"
 #include "net/gzip.h"
 #include "net/tls_session.h"
-#include "schema/cel/convert.h"
-#include "schema/cel/formats.h"
-#include "schema/cel/program.h"
-#include "schema/cel/regex.h"
 #include "test/support/source_root.h"
 
 namespace {

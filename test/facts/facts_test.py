@@ -189,9 +189,13 @@ def test_each_gate_that_differs_is_followed_or_documented(_: pathlib.Path) -> No
     ranges = re.findall(r'"(\w+)", \{(\d+), (\d+)', (ROOT / "api/feature_gates.inc").read_text())
     differing = {gate for gate, since, until in ranges if int(until) - int(since) + 1 != len(releases)}
     differing.remove("DRADeviceTaintRules")  # it only enables a resource
-    for name in "kinds/gated.inc", "hosts/upstream_flags/feature_gates.tsv", "docs/reference/kubernetes-versions.md":
+    for name in (
+        "api/kinds/gated.inc",
+        "hosts/upstream_flags/feature_gates.tsv",
+        "docs/reference/kubernetes-versions.md",
+    ):
         differing -= set(re.findall(r"\w+", (ROOT / name).read_text()))
-    for folder in "apiserver", "client", "controllers", "kinds", "scheduler":
+    for folder in "apiserver", "api/client", "controllers", "api/kinds", "scheduler":
         for file in (ROOT / folder).rglob("*.cc"):
             differing -= set(re.findall(r'(?:is_enabled|gated|FeatureGate)\("(\w+)"', file.read_text()))
     assert not differing, differing
@@ -201,7 +205,7 @@ def test_generated_files_are_current(scratch: pathlib.Path) -> None:
     root = scratch / "root"
     for name in ("api/facts", "tools/gen"):
         shutil.copytree(ROOT / name, root / name)
-    for name in ("api/proto", "apiserver/registry", "kinds", "schema/openapi"):
+    for name in ("api/proto", "apiserver/registry", "api/kinds", "api/schema/openapi"):
         (root / name).mkdir(parents=True)
     subprocess.run([root / "tools/gen/all"], check=True)
     files = {path: content for path, content in contents(root).items() if path.suffix in (".inc", ".proto")}

@@ -5,8 +5,8 @@
 #include "api/codec/json.h"
 #include "api/scheme.h"
 #include "base/check.h"
-#include "schema/apply/apply.h"
-#include "schema/apply/message_types.h"
+#include "api/schema/apply/apply.h"
+#include "api/schema/apply/message_types.h"
 #include "test/fuzz/target.h"
 
 namespace fuzz {

@@ -4,11 +4,11 @@
 #include <boost/json.hpp>
 
 #include "base/check.h"
-#include "schema/cel/deadline.h"
-#include "schema/cel/formats.h"
-#include "schema/cel/pattern.h"
-#include "schema/cel/program.h"
-#include "schema/structural/json_path.h"
+#include "api/schema/cel/deadline.h"
+#include "api/schema/cel/formats.h"
+#include "api/schema/cel/pattern.h"
+#include "api/schema/cel/program.h"
+#include "api/schema/structural/json_path.h"
 #include "test/fuzz/target.h"
 
 namespace fuzz {

@@ -5,8 +5,8 @@
 
 #include "api/codec/yaml.h"
 #include "base/bytes.h"
-#include "hollow/hollow_logs.h"
-#include "hollow/hollow_usage.h"
+#include "simulate/hollow/hollow_logs.h"
+#include "simulate/hollow/hollow_usage.h"
 #include "net/spdy.h"
 
 namespace tools {

@@ -1,4 +1,4 @@
-#include "hollow/hollow_nodes.h"
+#include "simulate/hollow/hollow_nodes.h"
 
 #include "api/proto/apps_v1.pb.h"
 #include "api/proto/coordination_v1.pb.h"

@@ -1,4 +1,4 @@
-#include "hollow/hollow_pods.h"
+#include "simulate/hollow/hollow_pods.h"
 
 #include <gtest/gtest.h>
 

@@ -1,7 +1,7 @@
 // KWOK's stages: their templates, queries, choice and delays; and its own published files, each
 // with the objects and patches that its authors keep beside it, where they are in .cache/kwok.
 
-#include "hollow/stages/stage.h"
+#include "simulate/hollow/stages/stage.h"
 
 #include <gtest/gtest.h>
 

@@ -101,7 +101,7 @@ def openapi_has_defaults_enums_and_upstreams_operation_ids():
 def descriptions() -> dict[tuple[str, str], str]:
     """The written texts, by type and field. The empty field is the type itself."""
     out, types = {}, []
-    for file in (SOURCE / "schema/openapi/descriptions").iterdir():
+    for file in (SOURCE / "api/schema/openapi/descriptions").iterdir():
         for line in file.read_text().splitlines():
             head, _, text = line.partition(": ")
             if not line.startswith((" ", "#")):

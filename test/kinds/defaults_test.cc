@@ -1,4 +1,4 @@
-#include "kinds/defaults.h"
+#include "api/kinds/defaults.h"
 
 #include <gtest/gtest.h>
 

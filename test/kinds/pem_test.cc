@@ -1,6 +1,6 @@
 // Certificates and keys, made here: none are kept with the tests.
 
-#include "kinds/pem.h"
+#include "api/kinds/pem.h"
 
 #include <gtest/gtest.h>
 #include <openssl/evp.h>

@@ -8,8 +8,8 @@
 #include "api/codec/yaml.h"
 #include "api/proto/core_v1_pod.pb.h"
 #include "api/v1.h"
-#include "kinds/core/pod_warnings.h"
-#include "kinds/kind.h"
+#include "api/kinds/core/pod_warnings.h"
+#include "api/kinds/kind.h"
 
 namespace kinds {
 namespace {

@@ -1,6 +1,6 @@
 // The Pod Security Standards: test/data/pod_security.txt.
 
-#include "kinds/core/pod_security.h"
+#include "api/kinds/core/pod_security.h"
 
 #include <gtest/gtest.h>
 

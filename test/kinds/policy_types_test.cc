@@ -1,6 +1,6 @@
 // What a policy's status says of its expressions.
 
-#include "kinds/policy_types.h"
+#include "api/kinds/policy_types.h"
 
 #include <gtest/gtest.h>
 

@@ -27,7 +27,7 @@
 
 #include "api/codec/json.h"
 #include "api/patch/patch.h"
-#include "kinds/kind.h"
+#include "api/kinds/kind.h"
 #include "test/support/source_root.h"
 
 namespace kinds {

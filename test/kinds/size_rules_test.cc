@@ -4,7 +4,7 @@
 
 #include "api/proto/admissionregistration_v1.pb.h"
 #include "api/proto/core_v1_config.pb.h"
-#include "kinds/kind.h"
+#include "api/kinds/kind.h"
 
 namespace kinds {
 namespace {

@@ -1,4 +1,4 @@
-#include "kinds/table.h"
+#include "api/kinds/table.h"
 
 #include <gtest/gtest.h>
 

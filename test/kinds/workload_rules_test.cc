@@ -5,8 +5,8 @@
 #include "api/codec/json.h"
 #include "api/codec/yaml.h"
 #include "api/proto/batch_v1.pb.h"
-#include "kinds/defaults.h"
-#include "kinds/kind.h"
+#include "api/kinds/defaults.h"
+#include "api/kinds/kind.h"
 
 namespace kinds {
 namespace {

@@ -11,7 +11,7 @@
 #include "api/proto/policy_v1.pb.h"
 #include "api/proto/scheduling_v1.pb.h"
 #include "api/proto/storage_v1.pb.h"
-#include "kinds/kind.h"
+#include "api/kinds/kind.h"
 
 namespace kinds {
 namespace {

@@ -5,8 +5,8 @@
 #include "api/codec/json.h"
 #include "api/codec/yaml.h"
 #include "api/status.h"
-#include "schema/apply/apply.h"
-#include "schema/apply/message_types.h"
+#include "api/schema/apply/apply.h"
+#include "api/schema/apply/message_types.h"
 
 namespace api::apply {
 namespace {

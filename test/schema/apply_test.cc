@@ -8,10 +8,10 @@
 #include "api/codec/json.h"
 #include "api/codec/yaml.h"
 #include "api/status.h"
-#include "schema/apply/apply.h"
-#include "schema/apply/element.h"
-#include "schema/apply/fields_text.h"
-#include "schema/apply/message_types.h"
+#include "api/schema/apply/apply.h"
+#include "api/schema/apply/element.h"
+#include "api/schema/apply/fields_text.h"
+#include "api/schema/apply/message_types.h"
 #include "test/api/all_messages.h"
 
 namespace api::apply {

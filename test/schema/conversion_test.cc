@@ -1,4 +1,4 @@
-#include "schema/conversion/conversion.h"
+#include "api/schema/conversion/conversion.h"
 
 #include <gtest/gtest.h>
 

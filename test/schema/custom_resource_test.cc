@@ -1,4 +1,4 @@
-#include "schema/custom_resource.h"
+#include "api/schema/custom_resource.h"
 
 #include <gtest/gtest.h>
 

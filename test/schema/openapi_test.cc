@@ -1,4 +1,4 @@
-#include "schema/openapi/openapi.h"
+#include "api/schema/openapi/openapi.h"
 
 #include <fmt/format.h>
 #include <google/protobuf/descriptor.pb.h>
@@ -11,7 +11,7 @@
 
 #include "api/codec/json.h"
 #include "api/scheme.h"
-#include "schema/openapi/documents.h"
+#include "api/schema/openapi/documents.h"
 
 namespace {
 

@@ -4,7 +4,7 @@
 #include "api/util.h"
 #include "apiserver/server.h"
 #include "base/random.h"
-#include "kinds/kind_rules.h"
+#include "api/kinds/kind_rules.h"
 #include "test/apiserver/live_store.h"
 #include "test/client/on_loop.h"
 #include "test/support/default_policy.h"

@@ -9,7 +9,7 @@
 #include <string>
 #include <vector>
 
-#include "client/forwarding_client.h"
+#include "api/client/forwarding_client.h"
 
 namespace test {
 

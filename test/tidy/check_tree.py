@@ -11,19 +11,19 @@ ALLOWED = {
     "net": {"net", "base"},
     "raft": {"raft", "base", "net"},
     "kvstore": {"kvstore", "raft", "net", "base"},
-    "hosts": {"hosts", "client", "api", "kvstore", "net", "base"},
+    "hosts": {"hosts", "api/client", "api", "kvstore", "net", "base"},
     # Config holds the components' own options.
-    "hosts/settings": {"hosts", "apiserver", "controllers", "client", "api", "kvstore", "net", "base"},
+    "hosts/settings": {"hosts", "apiserver", "controllers", "api/client", "api", "kvstore", "net", "base"},
     "hosts/upstream_flags": {"hosts", "api", "base"},
     "api": {"api", "base"},
-    "schema": {"schema", "api", "base"},
-    "kinds": {"kinds", "schema", "api", "base"},
-    "client": {"client", "api", "net", "base"},
-    "apiserver": {"apiserver", "kinds", "client", "schema", "api", "kvstore", "net", "base"},
-    "controllers": {"controllers", "kinds", "client", "schema", "api", "base"},
-    "scheduler": {"scheduler", "client", "schema", "api", "net", "base"},
-    "hollow": {"hollow", "scheduler", "client", "schema", "api", "net", "base"},
-    "simulate": {"simulate", "net", "hollow", "apiserver", "controllers", "scheduler", "kinds", "client", "schema", "api", "kvstore", "base"},
+    "api/schema": {"api/schema", "api", "base"},
+    "api/kinds": {"api/kinds", "api/schema", "api", "base"},
+    "api/client": {"api/client", "api", "net", "base"},
+    "apiserver": {"apiserver", "api/kinds", "api/client", "api/schema", "api", "kvstore", "net", "base"},
+    "controllers": {"controllers", "api/kinds", "api/client", "api/schema", "api", "base"},
+    "scheduler": {"scheduler", "api/client", "api/schema", "api", "net", "base"},
+    "simulate/hollow": {"simulate/hollow", "scheduler", "api/client", "api/schema", "api", "net", "base"},
+    "simulate": {"simulate", "net", "simulate/hollow", "apiserver", "controllers", "scheduler", "api/kinds", "api/client", "api/schema", "api", "kvstore", "base"},
 }
 ALLOWED["tools"] = {"tools", *ALLOWED}
 # The folders of hosts/, of which each may include only those that its meson.build lists earlier.
@@ -42,7 +42,7 @@ PURE_ALLOWED = {"raft/core": {"raft/core", "base"}, "kvstore/auth": {"kvstore", 
 CLIENT_SIDE = {"kvstore/client.h", "kvstore/compare.h", "kvstore/drained.h", "kvstore/errors.h", "kvstore/kine.h", "kvstore/prefixed_client.h", "kvstore/remote_client.h", "kvstore/reserve.h", "kvstore/mvcc/event.h", "kvstore/mvcc/record.h", "kvstore/proto/rpc.pb.h"}
 BANNED_IN_PURE = re.compile(r"system_clock|steady_clock|random_device|\brand\(|sleep_for|std::thread|std::mutex|boost/asio")
 # What a simulation runs takes time and randomness only from base/, which replaces them (base/virtual_time.h).
-SIMULATED = {"api", "schema", "kinds", "client", "apiserver", "controllers", "scheduler", "hollow", "simulate"}
+SIMULATED = {"api", "api/schema", "api/kinds", "api/client", "apiserver", "controllers", "scheduler", "simulate/hollow", "simulate"}
 BANNED_IN_SIMULATED = re.compile(r"[cC]lock::now\b|\b(?:steady|system|deadline)_timer\b(?!\.hpp)|clock_gettime|gettimeofday|\btime\((?:nullptr|NULL|0)\)|absl::Now"
                                  r"|random_device|random_generator|BitGen|getrandom|RAND_\w*bytes|\bs?rand\(|std::(?:j?thread|this_thread|async)\b")
 INCLUDE = re.compile(r'^#include "([^"]+)"', re.M)
@@ -51,14 +51,15 @@ faults = {"arrows": [], "pure parts": [], "virtual time": [], "pragma once": [],
 
 
 def room_of(path):
-    return path.split("/")[0]
+    top, inner = path.split("/")[:2]
+    return f"{top}/{inner}" if top != "hosts" and f"{top}/{inner}" in ALLOWED else top
 
 
 def host_layer(path):
     return HOST_LAYERS.index(path.split("/")[1])
 
 
-for file in sorted(file for room in ALLOWED for file in (ROOT / room).rglob("*")):
+for file in sorted({file for room in ALLOWED for file in (ROOT / room).rglob("*")}):
     name = str(file.relative_to(ROOT))
     room = room_of(name)
     if file.suffix not in (".h", ".cc") or room not in ALLOWED:

@@ -8,7 +8,7 @@
 #include <boost/json.hpp>
 
 #include "base/file.h"
-#include "client/kubeconfig.h"
+#include "api/client/kubeconfig.h"
 #include "hosts/keys/api_names.h"
 #include "hosts/local/cluster.h"
 #include "hosts/engine/joint_change.h"

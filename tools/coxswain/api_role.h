@@ -5,7 +5,7 @@
 #include <memory>
 #include <string>
 
-#include "client/client.h"
+#include "api/client/client.h"
 #include "hosts/supervisor/role_channel.h"
 #include "kvstore/remote_client.h"
 #include "net/pki.h"

@@ -6,6 +6,7 @@
 #include <charconv>
 #include <filesystem>
 
+#include "api/schema/cel/regex.h"
 #include "api/selector.h"
 #include "hosts/backup/s3_bucket.h"
 #include "hosts/objects/cluster_profile.h"
@@ -13,7 +14,6 @@
 #include "kvstore/admin/initial_cluster.h"
 #include "net/http.h"
 #include "net/tls_session.h"
-#include "schema/cel/regex.h"
 #include "tools/coxswain/config.h"
 
 namespace tools {

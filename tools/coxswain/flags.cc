@@ -3,9 +3,9 @@
 #include <CLI/CLI.hpp>
 #include <algorithm>
 
+#include "api/client/diagnostics/pages.h"
 #include "base/log.h"
 #include "base/log_format.h"
-#include "client/diagnostics/pages.h"
 #include "tools/coxswain/config.h"
 
 namespace tools {

@@ -13,7 +13,7 @@
 #include "base/log.h"
 #include "base/metrics.h"
 #include "base/sync.h"
-#include "client/diagnostics/status_json.h"
+#include "api/client/diagnostics/status_json.h"
 #include "hosts/agent/node_agent.h"
 #include "hosts/node/node_call.h"
 #include "hosts/backup/snapshot_objects.h"

@@ -8,11 +8,11 @@
 #include <filesystem>
 #include <thread>
 
+#include "api/client/diagnostics/pages.h"
 #include "api/codec/yaml_file.h"
 #include "api/scheme.h"
 #include "base/file.h"
 #include "base/log.h"
-#include "client/diagnostics/pages.h"
 #include "hosts/node/host_api.h"
 #include "hosts/upstream_flags/program.h"
 #include "hosts/upstream_flags/table.h"

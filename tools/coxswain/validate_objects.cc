@@ -1,15 +1,15 @@
 #include <fmt/format.h>
 
+#include "api/client/http_client.h"
+#include "api/kinds/kind.h"
 #include "api/proto/apps_v1.pb.h"
+#include "api/schema/conversion/conversion.h"
+#include "api/schema/custom_resource.h"
 #include "api/status.h"
 #include "api/util.h"
 #include "base/blocking.h"
-#include "client/http_client.h"
 #include "hosts/node/config_check.h"
 #include "hosts/upstream_flags/translate.h"
-#include "kinds/kind.h"
-#include "schema/conversion/conversion.h"
-#include "schema/custom_resource.h"
 #include "tools/coxswain/check_config.h"
 
 namespace tools {

@@ -101,17 +101,17 @@ def conformance_tests(release: Release) -> Inventory:
 
 # Upstream's files, by a title that says where Coxswain implements the same behavior.
 CODE = {
-    "Validation (kinds/)": r"kubernetes/pkg/apis/.*/validation/.*",
-    "Validation of metadata (kinds/)": r"apimachinery/pkg/.*/validat(e|ion)/.*",
-    "Defaults (kinds/, kube-defaults.tsv)": r"kubernetes/pkg/apis/.*/defaults",
-    "Conversion and field selectors (schema/, kube-selectors.tsv)": r"kubernetes/pkg/apis/.*/conversion",
-    "Dropped fields and warnings (kinds/, overrides.tsv)": r"kubernetes/pkg/api/.*",
-    "Strategies and subresources (kinds/, apiserver/registry/, overrides.tsv)": r"kubernetes/pkg/registry/.*",
-    "Table columns (kinds/, kube-columns.tsv)": r"kubernetes/pkg/printers/internalversion/.*",
-    "CRDs (schema/)": r"apiextensions-api(server)?/pkg/(apis|apiserver|controller|registry)/.*",
+    "Validation (api/kinds/)": r"kubernetes/pkg/apis/.*/validation/.*",
+    "Validation of metadata (api/kinds/)": r"apimachinery/pkg/.*/validat(e|ion)/.*",
+    "Defaults (api/kinds/, kube-defaults.tsv)": r"kubernetes/pkg/apis/.*/defaults",
+    "Conversion and field selectors (api/schema/, kube-selectors.tsv)": r"kubernetes/pkg/apis/.*/conversion",
+    "Dropped fields and warnings (api/kinds/, overrides.tsv)": r"kubernetes/pkg/api/.*",
+    "Strategies and subresources (api/kinds/, apiserver/registry/, overrides.tsv)": r"kubernetes/pkg/registry/.*",
+    "Table columns (api/kinds/, kube-columns.tsv)": r"kubernetes/pkg/printers/internalversion/.*",
+    "CRDs (api/schema/)": r"apiextensions-api(server)?/pkg/(apis|apiserver|controller|registry)/.*",
     "API aggregation (apiserver/)": r"kube-aggregator/pkg/(apis|apiserver|controllers|registry)/.*",
     "Request handling (apiserver/)": r"apiserver/pkg/(authentication|authorization|endpoints|registry)/.*",
-    "CEL (schema/cel/)": r"apiserver/pkg/cel/.*",
+    "CEL (api/schema/cel/)": r"apiserver/pkg/cel/.*",
     "Admission plugins (apiserver/admission/)": r"kubernetes/plugin/pkg/admission/.*",
     "Admission webhooks, policies and quota (apiserver/admission/)": r"apiserver/pkg/admission/.*",
     "Node authorizer (apiserver/auth/)": r"kubernetes/plugin/pkg/auth/authorizer/node/.*",
@@ -125,7 +125,7 @@ TOPICS: dict[str, Callable[[Release], Inventory]] = {
     "Scheduler plugin names (scheduler/plugins/plugins.cc)": partial(
         names, "kubernetes/pkg/scheduler/framework/plugins/names/names.go"
     ),
-    "Declarative validation (kinds/)": validation_markers,
+    "Declarative validation (api/kinds/)": validation_markers,
     **{title: partial(declarations, pattern) for title, pattern in CODE.items()},
     "Integration tests (test/conformance/integration/)": integration_tests,
     "Conformance tests (test/behaviours/)": conformance_tests,

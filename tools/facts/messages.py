@@ -137,7 +137,7 @@ def field_rows(release: Release) -> Iterator[Row]:
         go, target = field.go, read(release).get(field.target)
         json_name, *options = go.tags.get("json", "").split(",")
         inline = bool(go.type) and not go.name and not json_name
-        # schema/apply/message_types.cc lists the atomic types that occur in lists or in other packages.
+        # api/schema/apply/message_types.cc lists the atomic types that occur in lists or in other packages.
         local = field.label == "optional" and field.target.startswith(f".{message.package}.")
         inherited = target.go.marker("structType") if target and local else ""
         yield (

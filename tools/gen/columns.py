@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Writes kinds/columns.inc, the columns of tables, from api/facts/kube-columns.tsv."""
+"""Writes api/kinds/columns.inc, the columns of tables, from api/facts/kube-columns.tsv."""
 import csv
 import pathlib
 
@@ -15,7 +15,7 @@ def main():
         if r["kind"].startswith("("):
             continue
         out.append(f'{{"{r["kind"]}", "{r["column_name"]}", "{r["type"]}", "{r["format"]}", {r["priority"]}}},')
-    (ROOT / "kinds/columns.inc").write_text("\n".join(out) + "\n// clang-format on\n")
+    (ROOT / "api/kinds/columns.inc").write_text("\n".join(out) + "\n// clang-format on\n")
 
 
 if __name__ == "__main__":

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Writes the tables by which api/release.h and kinds/gated.cc tell the releases in api/facts/ apart."""
+"""Writes the tables by which api/release.h and api/kinds/gated.cc tell the releases in api/facts/ apart."""
 
 import collections
 import csv
@@ -105,4 +105,4 @@ if __name__ == "__main__":
     write("api/later.inc", fact_table("kLaterResources", later(resources())), plugins)
     write("api/ungated.inc", fact_table("kUngatedChanges", ungated_changes()))
     write("api/beta_storage.inc", beta_storage())
-    write("kinds/gated.inc", dropped_fields())
+    write("api/kinds/gated.inc", dropped_fields())

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Writes schema/openapi/required.inc: the fields that OpenAPI calls required, from api/facts/kube-fields.tsv.
+"""Writes api/schema/openapi/required.inc: the fields that OpenAPI calls required, from api/facts/kube-fields.tsv.
 
 A field is required when its marker says so, or when it is always in JSON and not marked as optional.
 
@@ -24,7 +24,7 @@ def main():
         for row in csv.DictReader(f, delimiter="\t", quoting=csv.QUOTE_NONE):
             if is_required(row):
                 out.append(f'{{"{row["proto_package"]}.{row["message"]}", {row["field_number"]}}},')
-    (ROOT / "schema/openapi/required.inc").write_text("\n".join(out) + "\n")
+    (ROOT / "api/schema/openapi/required.inc").write_text("\n".join(out) + "\n")
 
 
 if __name__ == "__main__":

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Writes kinds/selectors.inc, the fields that a resource can be selected by, from api/facts."""
+"""Writes api/kinds/selectors.inc, the fields that a resource can be selected by, from api/facts."""
 import csv
 import pathlib
 
@@ -12,7 +12,7 @@ def main():
     out = ["// Made by tools/gen/selectors.py from api/facts/kube-selectors.tsv: kind, API version, field selector,",
            "// the path that is compared.", "// clang-format off"]
     out += [f'{{"{r["kind"]}", "{r["group_version"]}", "{r["field_selector"]}", "{r["maps_to"]}"}},' for r in rows]
-    (ROOT / "kinds/selectors.inc").write_text("\n".join(out) + "\n// clang-format on\n")
+    (ROOT / "api/kinds/selectors.inc").write_text("\n".join(out) + "\n// clang-format on\n")
 
 
 if __name__ == "__main__":

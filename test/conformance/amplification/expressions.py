@@ -26,7 +26,7 @@ SERIALS = itertools.count()
 
 def calls() -> list[str]:
     """Each function of the source's tables that takes only strings, with TEXT as its last argument."""
-    source = "".join(file.read_text() for file in sorted(SOURCE.glob("schema/cel/functions_*.cc")))
+    source = "".join(file.read_text() for file in sorted(SOURCE.glob("api/schema/cel/functions_*.cc")))
     out = []
     for receiver, name, parameters in re.findall(r'\{"(\(string\)\.)?([a-zA-Z.]+)\(((?:string(?:, )?)*)\):', source):
         arguments = ["SUBJECT"] * (bool(receiver) + parameters.count("string"))

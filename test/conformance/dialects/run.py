@@ -23,7 +23,7 @@ def main() -> int:
     options = parser.parse_args()
     oracle = built(pathlib.Path(__file__).parent / "oracle", ".", "oracle")
     if options.record:
-        (SOURCE / "schema/pattern/unicode.tsv").write_text(run(oracle, "unicode", timeout=600))
+        (SOURCE / "api/schema/pattern/unicode.tsv").write_text(run(oracle, "unicode", timeout=600))
         run(oracle, SOURCE / "test/data/dialects", options.seed, SAMPLE_SIZE, timeout=600)
         return 0
     directory = scratch()

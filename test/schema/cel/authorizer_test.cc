@@ -1,10 +1,10 @@
 // What expressions ask of an authorizer, and what they make of its answers.
 
-#include "schema/cel/authorizer.h"
+#include "api/schema/cel/authorizer.h"
 
 #include <gtest/gtest.h>
 
-#include "schema/cel/program.h"
+#include "api/schema/cel/program.h"
 
 namespace {
 

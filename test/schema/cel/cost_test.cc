@@ -1,4 +1,4 @@
-#include "schema/cel/cost.h"
+#include "api/schema/cel/cost.h"
 
 #include <gtest/gtest.h>
 

@@ -2,7 +2,7 @@
 // real time use work that never ends, or no deadline, so a slow build does not change their
 // results.
 
-#include "schema/cel/deadline.h"
+#include "api/schema/cel/deadline.h"
 
 #include <fmt/format.h>
 #include <gtest/gtest.h>
@@ -12,12 +12,12 @@
 #include <string>
 #include <vector>
 
+#include "api/schema/cel/cost.h"
+#include "api/schema/cel/lazy_variables.h"
+#include "api/schema/cel/pattern.h"
+#include "api/schema/cel/program.h"
 #include "base/random.h"
 #include "base/virtual_time.h"
-#include "schema/cel/cost.h"
-#include "schema/cel/lazy_variables.h"
-#include "schema/cel/pattern.h"
-#include "schema/cel/program.h"
 
 namespace api::cel {
 namespace {

@@ -1,4 +1,4 @@
-#include "schema/cel/formats.h"
+#include "api/schema/cel/formats.h"
 
 #include <gtest/gtest.h>
 

@@ -1,4 +1,4 @@
-#include "schema/cel/program.h"
+#include "api/schema/cel/program.h"
 
 #include <gtest/gtest.h>
 
@@ -6,7 +6,7 @@
 
 #include "api/codec/yaml.h"
 #include "base/check.h"
-#include "schema/cel/convert.h"
+#include "api/schema/cel/convert.h"
 
 namespace {
 

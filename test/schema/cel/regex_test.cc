@@ -1,4 +1,4 @@
-#include "schema/cel/regex.h"
+#include "api/schema/cel/regex.h"
 
 #include <gtest/gtest.h>
 

@@ -1,4 +1,4 @@
-#include "schema/structural/columns.h"
+#include "api/schema/structural/columns.h"
 
 #include <gtest/gtest.h>
 

@@ -1,4 +1,4 @@
-#include "schema/structural/definition.h"
+#include "api/schema/structural/definition.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

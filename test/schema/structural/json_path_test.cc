@@ -1,4 +1,4 @@
-#include "schema/structural/json_path.h"
+#include "api/schema/structural/json_path.h"
 
 #include <gtest/gtest.h>
 

@@ -5,8 +5,8 @@
 
 #include "base/file.h"
 #include "base/virtual_time.h"
-#include "schema/cel/deadline.h"
-#include "schema/structural/field_path.h"
+#include "api/schema/cel/deadline.h"
+#include "api/schema/structural/field_path.h"
 #include "test/schema/structural/support.h"
 #include "test/support/source_root.h"
 

@@ -1,4 +1,4 @@
-#include "schema/structural/scale.h"
+#include "api/schema/structural/scale.h"
 
 #include <gtest/gtest.h>
 

@@ -1,9 +1,9 @@
-#include "schema/structural/schema.h"
+#include "api/schema/structural/schema.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include "schema/structural/merge_type.h"
+#include "api/schema/structural/merge_type.h"
 #include "test/schema/structural/support.h"
 
 namespace {

@@ -1,5 +1,5 @@
 #pragma once
-// YAML as what the tests of schema/structural/ need; each CHECKs that the text is it.
+// YAML as what the tests of api/schema/structural/ need; each CHECKs that the text is it.
 
 #include <boost/json.hpp>
 #include <string>
@@ -10,8 +10,8 @@
 #include "api/codec/yaml.h"
 #include "api/proto/apiextensions_v1.pb.h"
 #include "base/check.h"
-#include "schema/structural/definition.h"
-#include "schema/structural/schema.h"
+#include "api/schema/structural/definition.h"
+#include "api/schema/structural/schema.h"
 
 namespace structural_test {
 

@@ -8,7 +8,7 @@
 #include <map>
 #include <memory>
 
-#include "client/kubeconfig.h"
+#include "api/client/kubeconfig.h"
 #include "tools/coxctl/top/sample.h"
 
 namespace top {

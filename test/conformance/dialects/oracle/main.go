@@ -1,7 +1,7 @@
 // The oracle generates inputs, and records what the libraries of Kubernetes make of them.
 //
 //	oracle DIRECTORY SEED COUNT    writes DIALECT.jsonl.gz for each dialect
-//	oracle unicode                 prints schema/pattern/unicode.tsv
+//	oracle unicode                 prints api/schema/pattern/unicode.tsv
 //
 // Each line is [[INPUT...], RESULT]. The result for a rejected input is {"error": TEXT}.
 package main
