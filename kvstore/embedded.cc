@@ -5,9 +5,9 @@
 
 #include "base/file.h"
 #include "base/random.h"
-#include "kvstore/lanes.h"
-#include "kvstore/local_client.h"
-#include "kvstore/node.h"
+#include "kvstore/node/lanes.h"
+#include "kvstore/node/local_client.h"
+#include "kvstore/node/node.h"
 #include "kvstore/replica/host.h"
 #include "raft/transport/no_peers.h"
 #include "raft/wal/posix_disk.h"

@@ -18,8 +18,8 @@ kv_backup_lib = static_library('kvstore_backup', joined ? run_command(join, sour
 kv_backup_dep = declare_dependency(link_with: kv_backup_lib, dependencies: [kv_core_dep, dep_openssl])
 
 sources = files(
-  'hash_check.cc', 'lanes.cc', 'local_client.cc', 'machine.cc', 'machine_auth.cc', 'machine_space.cc', 'node.cc', 'node_auth.cc', 'node_cluster.cc', 'node_health.cc',
-  'node_forwarding.cc', 'node_leases.cc', 'node_maintenance.cc', 'operation_times.cc', 'server/membership_watch.cc', 'renewals.cc', 'state_guard.cc', 'timers.cc')
+  'node/hash_check.cc', 'node/lanes.cc', 'node/local_client.cc', 'node/machine.cc', 'node/machine_auth.cc', 'node/machine_space.cc', 'node/node.cc', 'node/node_auth.cc', 'node/node_cluster.cc', 'node/node_health.cc',
+  'node/node_forwarding.cc', 'node/node_leases.cc', 'node/node_maintenance.cc', 'node/operation_times.cc', 'server/membership_watch.cc', 'node/renewals.cc', 'node/state_guard.cc', 'node/timers.cc')
 kv_node_lib = static_library('kvstore_node', joined ? run_command(join, sources, check: true).stdout().strip().split('\n') : sources,
   cpp_pch: 'pch/node_pch.h',
   override_options: hot, dependencies: [base_dep, kv_core_dep])
@@ -54,7 +54,7 @@ kv_password_lib = static_library('kvstore_password', 'server/password.cc', build
 kv_password_dep = declare_dependency(link_with: kv_password_lib, dependencies: [dep_openssl, dep_crypt])
 
 sources = files(
-  'history_compactor.cc', 'kine.cc', 'prefixed_client.cc', 'remote_client.cc',
+  'node/history_compactor.cc', 'client/kine.cc', 'client/prefixed_client.cc', 'client/remote_client.cc',
   'server/auth_service.cc', 'server/cluster_service.cc', 'server/election_service.cc', 'server/etcd_service.cc',
   'server/gate.cc', 'server/grpc_metrics.cc', 'server/health_checks.cc', 'server/health_service.cc', 'server/http_paths.cc', 'server/json_codec.cc',
   'server/browser_guard.cc',

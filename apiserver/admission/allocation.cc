@@ -8,7 +8,7 @@
 #include "apiserver/admission/node_ports.h"
 #include "apiserver/admission/service_index.h"
 #include "api/kinds/core/service_addresses.h"
-#include "kvstore/compare.h"
+#include "kvstore/client/compare.h"
 
 namespace apiserver {
 

@@ -7,7 +7,7 @@
 #include "apiserver/admission/allocation.h"
 #include "apiserver/registry/attempts.h"
 #include "apiserver/registry/master_endpoints.h"
-#include "kvstore/compare.h"
+#include "kvstore/client/compare.h"
 
 namespace apiserver {
 namespace {

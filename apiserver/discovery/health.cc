@@ -15,7 +15,7 @@
 #include "apiserver/worker.h"
 #include "base/clock.h"
 #include "api/client/diagnostics/pages.h"
-#include "kvstore/drained.h"
+#include "kvstore/client/drained.h"
 #include "net/accept_failures.h"
 
 namespace apiserver {

@@ -3,7 +3,7 @@
 #include <fmt/format.h>
 
 #include "base/clock.h"
-#include "kvstore/drained.h"
+#include "kvstore/client/drained.h"
 
 namespace apiserver {
 

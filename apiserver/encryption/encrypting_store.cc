@@ -7,7 +7,7 @@
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/log.h"
-#include "kvstore/compare.h"
+#include "kvstore/client/compare.h"
 #include "kvstore/mvcc/record.h"
 
 namespace apiserver::encryption {

@@ -10,7 +10,7 @@
 #include "base/clock.h"
 #include "base/metrics.h"
 #include "base/secretbox.h"
-#include "kvstore/prefixed_client.h"
+#include "kvstore/client/prefixed_client.h"
 
 namespace apiserver::encryption {
 namespace {

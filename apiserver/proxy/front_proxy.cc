@@ -12,7 +12,7 @@
 #include "base/ascii.h"
 #include "base/file.h"
 #include "base/pem.h"
-#include "kvstore/compare.h"
+#include "kvstore/client/compare.h"
 
 namespace apiserver {
 

@@ -6,7 +6,7 @@
 #include "api/proto/core_v1_config.pb.h"
 #include "api/status.h"
 #include "api/util.h"
-#include "kvstore/compare.h"
+#include "kvstore/client/compare.h"
 
 namespace apiserver {
 

@@ -2,7 +2,7 @@
 
 #include "api/proto/coordination_v1.pb.h"
 #include "api/status.h"
-#include "kvstore/compare.h"
+#include "kvstore/client/compare.h"
 
 namespace apiserver {
 

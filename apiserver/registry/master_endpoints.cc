@@ -11,7 +11,7 @@
 #include "api/proto/core_v1_service.pb.h"
 #include "api/proto/discovery_v1.pb.h"
 #include "api/status.h"
-#include "kvstore/drained.h"
+#include "kvstore/client/drained.h"
 
 namespace apiserver {
 

@@ -13,7 +13,7 @@
 #include "apiserver/registry/in_term.h"
 #include "base/clock.h"
 #include "api/kinds/kind_rules.h"
-#include "kvstore/compare.h"
+#include "kvstore/client/compare.h"
 #include "kvstore/errors.h"
 #include "api/schema/custom_resource.h"
 

@@ -16,7 +16,7 @@
 #include "base/log.h"
 #include "api/kinds/kind_rules.h"
 #include "kvstore/errors.h"
-#include "kvstore/reserve.h"
+#include "kvstore/client/reserve.h"
 #include "api/schema/conversion/conversion.h"
 #include "api/schema/custom_resource.h"
 

@@ -30,8 +30,8 @@
 #include "apiserver/registry/in_schema.h"
 #include "base/account.h"
 #include "base/random.h"
-#include "kvstore/compare.h"
-#include "kvstore/kine.h"
+#include "kvstore/client/compare.h"
+#include "kvstore/client/kine.h"
 
 namespace apiserver {
 namespace {

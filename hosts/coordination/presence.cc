@@ -4,7 +4,7 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "hosts/coordination/key_changes.h"
-#include "kvstore/drained.h"
+#include "kvstore/client/drained.h"
 
 namespace hosts {
 

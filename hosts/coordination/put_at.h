@@ -5,7 +5,7 @@
 #include <string>
 
 #include "hosts/coordination/requests.h"
-#include "kvstore/compare.h"
+#include "kvstore/client/compare.h"
 
 namespace hosts {
 

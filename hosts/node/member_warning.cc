@@ -7,7 +7,7 @@
 
 #include "api/client/diagnostics/status_json.h"
 #include "hosts/system/http_call.h"
-#include "kvstore/drained.h"
+#include "kvstore/client/drained.h"
 
 namespace tools {
 

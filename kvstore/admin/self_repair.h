@@ -14,8 +14,8 @@
 
 #include "base/loop.h"
 #include "kvstore/admin/known_peers.h"
-#include "kvstore/hash_check.h"
-#include "kvstore/node.h"
+#include "kvstore/node/hash_check.h"
+#include "kvstore/node/node.h"
 
 namespace tools {
 

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "kvstore/node.h"
+#include "kvstore/node/node.h"
 #include "kvstore/server/browser_guard.h"
 #include "kvstore/server/json_gateway.h"
 #include "kvstore/server/store_metrics.h"

@@ -8,8 +8,8 @@
 
 #include "kvstore/assembly/member_url.h"
 #include "kvstore/assembly/running_member.h"
-#include "kvstore/local_client.h"
-#include "kvstore/node.h"
+#include "kvstore/node/local_client.h"
+#include "kvstore/node/node.h"
 
 namespace kvstore {
 namespace {

@@ -4,7 +4,7 @@
 
 #include "base/file.h"
 #include "base/loop.h"
-#include "kvstore/machine.h"
+#include "kvstore/node/machine.h"
 #include "kvstore/replica/host.h"
 #include "raft/core/core.h"
 #include "raft/transport/no_peers.h"

@@ -9,6 +9,6 @@
 #include <string>
 #include <vector>
 
-#include "kvstore/node.h"
+#include "kvstore/node/node.h"
 #include "kvstore/proto/command.pb.h"
 #include "kvstore/proto/rpc.pb.h"

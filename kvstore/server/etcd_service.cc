@@ -2,7 +2,7 @@
 
 #include "base/bytes.h"
 #include "kvstore/errors.h"
-#include "kvstore/node.h"
+#include "kvstore/node/node.h"
 #include "kvstore/server/grpc_methods.h"
 
 namespace kvstore {

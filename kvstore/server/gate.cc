@@ -6,7 +6,7 @@
 
 #include "base/sha256.h"
 #include "kvstore/auth/calls.h"
-#include "kvstore/node.h"
+#include "kvstore/node/node.h"
 #include "kvstore/server/etcd_service.h"
 #include "kvstore/server/jwt.h"
 

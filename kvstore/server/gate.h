@@ -15,7 +15,7 @@
 #include "base/result.h"
 #include "kvstore/auth/caller.h"
 #include "kvstore/errors.h"
-#include "kvstore/state_guard.h"
+#include "kvstore/node/state_guard.h"
 #include "net/grpc.h"
 
 namespace kvstore {

@@ -6,7 +6,7 @@
 #include <string>
 #include <type_traits>
 
-#include "kvstore/node.h"
+#include "kvstore/node/node.h"
 #include "kvstore/server/gate.h"
 #include "kvstore/server/store_metrics.h"
 #include "net/grpc.h"

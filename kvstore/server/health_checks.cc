@@ -1,12 +1,12 @@
 #include "kvstore/server/health_checks.h"
-#include "kvstore/drained.h"
+#include "kvstore/client/drained.h"
 #include "raft/core/core.h"
 
 #include <algorithm>
 #include <vector>
 
 #include "kvstore/errors.h"
-#include "kvstore/node.h"
+#include "kvstore/node/node.h"
 #include "kvstore/server/store_metrics.h"
 
 namespace kvstore {

@@ -3,7 +3,7 @@
 #include <fmt/format.h>
 
 #include "base/metrics.h"
-#include "kvstore/node.h"
+#include "kvstore/node/node.h"
 #include "kvstore/server/etcd_service.h"
 #include "kvstore/server/health_checks.h"
 #include "kvstore/server/store_metrics.h"

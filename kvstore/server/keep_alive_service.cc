@@ -7,7 +7,7 @@
 #include <optional>
 #include <utility>
 
-#include "kvstore/node.h"
+#include "kvstore/node/node.h"
 #include "kvstore/server/etcd_service.h"
 #include "kvstore/server/grpc_methods.h"
 

@@ -7,7 +7,7 @@
 #include <string>
 
 #include "kvstore/replica/replica.h"
-#include "kvstore/timers.h"
+#include "kvstore/node/timers.h"
 
 namespace kvstore {
 

@@ -8,8 +8,8 @@
 
 #include "base/metrics.h"
 #include "base/process_status.h"
-#include "kvstore/node.h"
-#include "kvstore/operation_times.h"
+#include "kvstore/node/node.h"
+#include "kvstore/node/operation_times.h"
 #include "raft/core/core.h"
 
 namespace kvstore {

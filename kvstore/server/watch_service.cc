@@ -7,7 +7,7 @@
 #include "base/log.h"
 #include "kvstore/errors.h"
 #include "kvstore/mvcc/schema.h"
-#include "kvstore/node.h"
+#include "kvstore/node/node.h"
 #include "kvstore/server/etcd_service.h"
 #include "kvstore/server/grpc_methods.h"
 #include "kvstore/server/store_metrics.h"

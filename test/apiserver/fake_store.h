@@ -7,7 +7,7 @@
 #include <string>
 #include <utility>
 
-#include "kvstore/drained.h"
+#include "kvstore/client/drained.h"
 #include "kvstore/mvcc/record.h"
 #include "test/apiserver/memory_store.h"
 

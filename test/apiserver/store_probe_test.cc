@@ -7,7 +7,7 @@
 #include <thread>
 
 #include "fake_store.h"
-#include "kvstore/drained.h"
+#include "kvstore/client/drained.h"
 
 namespace apiserver {
 namespace {

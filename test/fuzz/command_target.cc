@@ -5,7 +5,7 @@
 #include <leveldb/env.h>
 
 #include "base/check.h"
-#include "kvstore/machine.h"
+#include "kvstore/node/machine.h"
 #include "test/fuzz/target.h"
 
 namespace fuzz {

@@ -11,7 +11,7 @@
 
 #include "base/blocking.h"
 #include "base/sync.h"
-#include "kvstore/node.h"
+#include "kvstore/node/node.h"
 #include "kvstore/replica/host.h"
 #include "kvstore/server/etcd_service.h"
 #include "kvstore/server/json_codec.h"

@@ -6,7 +6,7 @@
 #include "base/bytes.h"
 #include "base/check.h"
 #include "base/crc32c.h"
-#include "kvstore/machine.h"
+#include "kvstore/node/machine.h"
 #include "test/fuzz/target.h"
 
 namespace fuzz {

@@ -1,4 +1,4 @@
-#include "kvstore/kine.h"
+#include "kvstore/client/kine.h"
 
 #include <gtest/gtest.h>
 

@@ -6,7 +6,7 @@
 #include <filesystem>
 
 #include "base/random.h"
-#include "kvstore/machine.h"
+#include "kvstore/node/machine.h"
 #include "kvstore/mvcc/schema.h"
 
 namespace kvstore {

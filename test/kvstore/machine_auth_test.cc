@@ -5,7 +5,7 @@
 #include <filesystem>
 
 #include "base/random.h"
-#include "kvstore/machine.h"
+#include "kvstore/node/machine.h"
 
 namespace kvstore {
 namespace {

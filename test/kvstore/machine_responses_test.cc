@@ -6,8 +6,8 @@
 #include <filesystem>
 
 #include "base/random.h"
-#include "kvstore/machine.h"
 #include "kvstore/mvcc/range_reader.h"
+#include "kvstore/node/machine.h"
 
 namespace kvstore {
 namespace {

@@ -1,10 +1,10 @@
-#include "kvstore/remote_client.h"
+#include "kvstore/client/remote_client.h"
 
 #include <gtest/gtest.h>
 
 #include <atomic>
 
-#include "kvstore/drained.h"
+#include "kvstore/client/drained.h"
 #include "net/grpc.h"
 #include "test/net/support.h"
 

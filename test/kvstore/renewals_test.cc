@@ -1,6 +1,6 @@
 // Leases on three whole members in virtual time, 50 ms apart. A test can hold up a member's apply.
 
-#include "kvstore/renewals.h"
+#include "kvstore/node/renewals.h"
 
 #include <gtest/gtest.h>
 
@@ -11,7 +11,7 @@
 
 #include "base/log.h"
 #include "base/random.h"
-#include "kvstore/node.h"
+#include "kvstore/node/node.h"
 #include "test/sim/sim_disk.h"
 #include "test/sim/sim_net.h"
 

@@ -1,4 +1,4 @@
-#include "kvstore/state_guard.h"
+#include "kvstore/node/state_guard.h"
 
 #include <gtest/gtest.h>
 
@@ -6,8 +6,8 @@
 
 #include "base/blocking.h"
 #include "base/random.h"
-#include "kvstore/local_client.h"
-#include "kvstore/node.h"
+#include "kvstore/node/local_client.h"
+#include "kvstore/node/node.h"
 #include "kvstore/replica/host.h"
 
 namespace kvstore {

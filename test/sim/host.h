@@ -10,8 +10,8 @@
 #include <optional>
 #include <string>
 
-#include "kvstore/hash_check.h"
-#include "kvstore/node.h"
+#include "kvstore/node/hash_check.h"
+#include "kvstore/node/node.h"
 #include "kvstore/replica/replica.h"
 #include "kvstore/server/membership_watch.h"
 #include "test/sim/journal.h"

@@ -10,7 +10,7 @@
 #include <string>
 #include <vector>
 
-#include "kvstore/machine.h"
+#include "kvstore/node/machine.h"
 #include "kvstore/replica/state_machine.h"
 #include "test/sim/reference.h"
 

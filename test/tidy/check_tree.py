@@ -39,7 +39,7 @@ USERS = {
 PURE = ["raft/core", "kvstore/auth", "kvstore/core", "kvstore/mvcc"]
 PURE_ALLOWED = {"raft/core": {"raft/core", "base"}, "kvstore/auth": {"kvstore", "base"}, "kvstore/core": {"kvstore", "base"}, "kvstore/mvcc": {"kvstore", "base"}}
 # All of kvstore/ that is on a client's side.
-CLIENT_SIDE = {"kvstore/client.h", "kvstore/compare.h", "kvstore/drained.h", "kvstore/errors.h", "kvstore/kine.h", "kvstore/prefixed_client.h", "kvstore/remote_client.h", "kvstore/reserve.h", "kvstore/mvcc/event.h", "kvstore/mvcc/record.h", "kvstore/proto/rpc.pb.h"}
+CLIENT_SIDE = {"kvstore/client.h", "kvstore/client/compare.h", "kvstore/client/drained.h", "kvstore/errors.h", "kvstore/client/kine.h", "kvstore/client/prefixed_client.h", "kvstore/client/remote_client.h", "kvstore/client/reserve.h", "kvstore/mvcc/event.h", "kvstore/mvcc/record.h", "kvstore/proto/rpc.pb.h"}
 BANNED_IN_PURE = re.compile(r"system_clock|steady_clock|random_device|\brand\(|sleep_for|std::thread|std::mutex|boost/asio")
 # What a simulation runs takes time and randomness only from base/, which replaces them (base/virtual_time.h).
 SIMULATED = {"api", "api/schema", "api/kinds", "api/client", "apiserver", "controllers", "scheduler", "simulate/hollow", "simulate"}

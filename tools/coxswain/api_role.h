@@ -7,7 +7,7 @@
 
 #include "api/client/client.h"
 #include "hosts/supervisor/role_channel.h"
-#include "kvstore/remote_client.h"
+#include "kvstore/client/remote_client.h"
 #include "net/pki.h"
 #include "net/server.h"
 #include "tools/coxswain/config.h"

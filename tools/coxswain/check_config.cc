@@ -6,7 +6,7 @@
 #include "base/log.h"
 #include "hosts/node/config_check.h"
 #include "kvstore/admin/import.h"
-#include "kvstore/remote_client.h"
+#include "kvstore/client/remote_client.h"
 #include "tools/coxswain/control_role.h"
 #include "tools/coxswain/host_role.h"
 

@@ -16,7 +16,7 @@
 #include "hosts/node/host_api.h"
 #include "hosts/upstream_flags/program.h"
 #include "hosts/upstream_flags/table.h"
-#include "kvstore/node.h"
+#include "kvstore/node/node.h"
 #include "net/pki.h"
 #include "scheduler/configuration.h"
 #include "tools/coxswain/etcd_program.h"

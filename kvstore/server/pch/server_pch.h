@@ -8,6 +8,6 @@
 #include <vector>
 
 #include "base/coro.h"
-#include "kvstore/node.h"
+#include "kvstore/node/node.h"
 #include "kvstore/proto/rpc.pb.h"
 #include "net/grpc.h"

@@ -17,11 +17,11 @@
 #include "kvstore/auth/caller.h"
 #include "kvstore/core/auto_compactor.h"
 #include "kvstore/core/shared_ranges.h"
-#include "kvstore/machine.h"
+#include "kvstore/node/machine.h"
 #include "kvstore/replica/replica.h"
 #include "kvstore/settings.h"
-#include "kvstore/state_guard.h"
-#include "kvstore/timers.h"
+#include "kvstore/node/state_guard.h"
+#include "kvstore/node/timers.h"
 
 namespace coxswainpb {
 class MembersChangeRequest;
@@ -90,7 +90,7 @@ class Node {
     void lease_revoke(etcdserverpb::LeaseRevokeRequest request,
                       Done<etcdserverpb::LeaseRevokeResponse> done, Caller caller = {});
     // An unknown lease answers TTL 0, not an error, and so does an expired one once its revocation
-    // is committed. Concurrent renewals complete in any order (kvstore/renewals.h).
+    // is committed. Concurrent renewals complete in any order (kvstore/node/renewals.h).
     void lease_keep_alive(std::int64_t id, Done<etcdserverpb::LeaseKeepAliveResponse> done,
                           Caller caller = {});
     void lease_time_to_live(etcdserverpb::LeaseTimeToLiveRequest request,
@@ -98,7 +98,7 @@ class Node {
     // Those that this member knows of, whether or not there is a quorum.
     void lease_leases(Done<etcdserverpb::LeaseLeasesResponse> done, Caller caller = {});
 
-    // Users and roles (kvstore/node_auth.cc): changes go through the log, all with the same answer;
+    // Users and roles (kvstore/node/node_auth.cc): changes go through the log, all with the same answer;
     // `read` runs once what it sees of machine().auth() is linearizable.
     void auth_change(Command command, Done<etcdserverpb::AuthEnableResponse> done, Caller caller);
     void auth_read(base::UniqueFunction<void(base::Status)> read);
@@ -133,7 +133,7 @@ class Node {
                         Done<coxswainpb::MembersChangeResponse> done);
     void member_list(bool linearizable, Done<etcdserverpb::MemberListResponse> done);
 
-    // Whether it serves (kvstore/node_health.cc). True once no leader has been known for
+    // Whether it serves (kvstore/node/node_health.cc). True once no leader has been known for
     // Replica::handover_timeout(): then whoever asks may be told so at once. From any thread.
     bool lacks_leader() const { return lacks_leader_; }
     // OK once a leader has confirmed a read, also on a learner; an error as soon as lacks_leader().

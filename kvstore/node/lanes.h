@@ -3,7 +3,7 @@
 // before the machine, and gone after it.
 
 #include "base/loop.h"
-#include "kvstore/machine.h"
+#include "kvstore/node/machine.h"
 
 namespace kvstore {
 

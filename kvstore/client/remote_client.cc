@@ -1,13 +1,13 @@
-#include "kvstore/remote_client.h"
+#include "kvstore/client/remote_client.h"
 
 #include <cstdio>
 #include <set>
 #include <tuple>
 
 #include "base/log.h"
-#include "kvstore/drained.h"
+#include "kvstore/client/drained.h"
 #include "kvstore/errors.h"
-#include "kvstore/kine.h"
+#include "kvstore/client/kine.h"
 
 namespace kvstore {
 

@@ -2,7 +2,7 @@
 
 #include "kvstore/auth/checks.h"
 #include "kvstore/errors.h"
-#include "kvstore/machine.h"
+#include "kvstore/node/machine.h"
 #include "kvstore/mvcc/schema.h"
 
 namespace kvstore {

@@ -1,4 +1,4 @@
-#include "kvstore/prefixed_client.h"
+#include "kvstore/client/prefixed_client.h"
 
 #include "base/check.h"
 

@@ -5,7 +5,7 @@
 #include "base/random.h"
 #include "base/sha256.h"
 #include "kvstore/auth/checks.h"
-#include "kvstore/node_calls.h"
+#include "kvstore/node/node_calls.h"
 
 namespace kvstore {
 

@@ -14,7 +14,7 @@
 
 #include "base/function.h"
 #include "base/result.h"
-#include "kvstore/timers.h"
+#include "kvstore/node/timers.h"
 #include "raft/core/types.h"
 
 namespace kvstore {

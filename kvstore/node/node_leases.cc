@@ -5,8 +5,8 @@
 #include "base/planted.h"
 #include "base/random.h"
 #include "kvstore/auth/checks.h"
-#include "kvstore/node_calls.h"
-#include "kvstore/renewals.h"
+#include "kvstore/node/node_calls.h"
+#include "kvstore/node/renewals.h"
 
 namespace kvstore {
 

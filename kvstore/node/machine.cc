@@ -1,4 +1,4 @@
-#include "kvstore/machine.h"
+#include "kvstore/node/machine.h"
 
 #include <algorithm>
 
@@ -11,8 +11,8 @@
 #include "kvstore/mvcc/files.h"
 #include "kvstore/mvcc/schema.h"
 #include "kvstore/mvcc/unfinished.h"
-#include "kvstore/operation_times.h"
-#include "kvstore/reserve.h"
+#include "kvstore/node/operation_times.h"
+#include "kvstore/client/reserve.h"
 #include "raft/core/config.h"
 
 namespace kvstore {

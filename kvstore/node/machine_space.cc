@@ -3,8 +3,8 @@
 
 #include <algorithm>
 
-#include "kvstore/machine.h"
 #include "kvstore/mvcc/files.h"
+#include "kvstore/node/machine.h"
 
 namespace kvstore {
 

@@ -1,4 +1,4 @@
-#include "kvstore/node.h"
+#include "kvstore/node/node.h"
 
 #include "base/log.h"
 #include "base/planted.h"
@@ -7,9 +7,9 @@
 #include "kvstore/errors.h"
 #include "kvstore/mvcc/key_counts.h"
 #include "kvstore/mvcc/range_reader.h"
-#include "kvstore/node_calls.h"
-#include "kvstore/operation_times.h"
-#include "kvstore/renewals.h"
+#include "kvstore/node/node_calls.h"
+#include "kvstore/node/operation_times.h"
+#include "kvstore/node/renewals.h"
 
 namespace kvstore {
 

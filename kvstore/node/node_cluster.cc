@@ -4,7 +4,7 @@
 
 #include "base/random.h"
 #include "kvstore/core/member_checks.h"
-#include "kvstore/node_calls.h"
+#include "kvstore/node/node_calls.h"
 #include "kvstore/proto/members.pb.h"
 #include "kvstore/replica/member_codec.h"
 #include "raft/core/core.h"

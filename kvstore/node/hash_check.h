@@ -14,9 +14,9 @@
 #include <optional>
 #include <set>
 
-#include "kvstore/machine.h"
+#include "kvstore/node/machine.h"
+#include "kvstore/node/timers.h"
 #include "kvstore/replica/replica.h"
-#include "kvstore/timers.h"
 #include "raft/core/config.h"
 
 namespace kvstore {

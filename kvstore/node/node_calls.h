@@ -4,7 +4,7 @@
 
 #include "base/check.h"
 #include "kvstore/errors.h"
-#include "kvstore/node.h"
+#include "kvstore/node/node.h"
 
 namespace kvstore {
 

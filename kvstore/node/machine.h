@@ -177,7 +177,7 @@ class Machine final : public StateMachine {
     static base::Result<Response> change(MvccStore& store, const Command& command,
                                          ResponseBudget* budget);
     void finish_aside(Aside& aside);
-    // Users, roles and tokens (kvstore/machine_auth.cc).
+    // Users, roles and tokens (kvstore/node/machine_auth.cc).
     base::Status load_auth();
     base::Result<Response> run_auth(const Command& command);
 
@@ -187,7 +187,7 @@ class Machine final : public StateMachine {
     // To be left free on the disk, beside what merging tables takes.
     std::uint64_t reserved_bytes_ = 0;
     bool has_space_ = true;
-    // What is left of the allowance for updates on a full disk (kvstore/reserve.h).
+    // What is left of the allowance for updates on a full disk (kvstore/client/reserve.h).
     struct {
         std::int64_t until_ms = 0;
         std::int64_t bytes = 0;

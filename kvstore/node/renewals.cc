@@ -1,4 +1,4 @@
-#include "kvstore/renewals.h"
+#include "kvstore/node/renewals.h"
 
 #include <algorithm>
 #include <optional>
@@ -6,9 +6,9 @@
 
 #include "base/bytes.h"
 #include "kvstore/errors.h"
-#include "kvstore/machine.h"
+#include "kvstore/node/machine.h"
+#include "kvstore/node/timers.h"
 #include "kvstore/replica/replica.h"
-#include "kvstore/timers.h"
 
 namespace kvstore {
 namespace {

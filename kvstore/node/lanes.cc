@@ -1,4 +1,4 @@
-#include "kvstore/lanes.h"
+#include "kvstore/node/lanes.h"
 
 namespace kvstore {
 

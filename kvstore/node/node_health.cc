@@ -1,7 +1,7 @@
 // Node: whether this member serves, for health checks and metrics.
 
 #include "kvstore/errors.h"
-#include "kvstore/node.h"
+#include "kvstore/node/node.h"
 
 namespace kvstore {
 

@@ -1,4 +1,4 @@
-#include "kvstore/state_guard.h"
+#include "kvstore/node/state_guard.h"
 
 #include <string>
 #include <utility>

@@ -1,4 +1,4 @@
-#include "kvstore/timers.h"
+#include "kvstore/node/timers.h"
 
 namespace kvstore {
 namespace {

@@ -1,4 +1,4 @@
-#include "kvstore/history_compactor.h"
+#include "kvstore/node/history_compactor.h"
 
 #include "base/log.h"
 #include "kvstore/core/shared_compaction.h"

@@ -1,4 +1,4 @@
-#include "kvstore/operation_times.h"
+#include "kvstore/node/operation_times.h"
 
 #include <google/protobuf/descriptor.h>
 

@@ -3,8 +3,8 @@
 #include <fmt/format.h>
 
 #include "base/log.h"
-#include "kvstore/drained.h"
-#include "kvstore/node_calls.h"
+#include "kvstore/client/drained.h"
+#include "kvstore/node/node_calls.h"
 #include "raft/core/core.h"
 
 namespace kvstore {

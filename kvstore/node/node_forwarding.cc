@@ -1,9 +1,9 @@
 // Node: requests that a follower forwards to the leader. Between members, a request is kChecked
 // or kUnchecked, its gRPC path, a space, and its message.
 
-#include "kvstore/node_calls.h"
+#include "kvstore/node/node_calls.h"
+#include "kvstore/node/renewals.h"
 #include "kvstore/proto/members.pb.h"
-#include "kvstore/renewals.h"
 #include "raft/core/core.h"
 
 namespace kvstore {

@@ -1,4 +1,4 @@
-#include "kvstore/local_client.h"
+#include "kvstore/node/local_client.h"
 
 #include <atomic>
 #include <boost/asio/io_context.hpp>
@@ -9,7 +9,7 @@
 
 #include "base/calls.h"
 #include "kvstore/errors.h"
-#include "kvstore/node.h"
+#include "kvstore/node/node.h"
 
 namespace kvstore {
 

@@ -1,4 +1,4 @@
-#include "kvstore/hash_check.h"
+#include "kvstore/node/hash_check.h"
 
 #include <algorithm>
 #include <utility>
