@@ -101,8 +101,16 @@ base::Status Daemon::launch(base::Program::Options options) const {
     program->release();
     known_pid_ = program->pid();
     known_start_ = start_time_of(known_pid_);
+    needs_record_ = true;
+    return record();
+}
+
+base::Status Daemon::record() const {
+    if (!needs_record_) return {};
     TRY_VOID(base::write_file_atomic(path(kIdentityFile), identity_of(known_pid_, known_start_)));
-    return base::write_file_atomic(path("pid"), std::to_string(known_pid_) + "\n");
+    TRY_VOID(base::write_file_atomic(path("pid"), std::to_string(known_pid_) + "\n"));
+    needs_record_ = false;
+    return {};
 }
 
 void Daemon::send(int signal, bool to_group) const {
@@ -140,7 +148,7 @@ base::Status SupervisedDaemon::keep_running(base::Program::Options options) {
     const auto now = std::chrono::steady_clock::now();
     if (pid() != 0) {
         if (now > started_ + std::chrono::seconds(15)) exits_ = 0;
-        return {};
+        return record();  // the disk may have been full at its start
     }
     if (std::exchange(was_started_, false)) ++exits_;
     if (now < started_ + std::chrono::seconds(std::min(exits_, 10))) return {};

@@ -44,6 +44,8 @@ class Daemon {
 
   protected:
     base::Status launch(base::Program::Options options) const;
+    // Writes the files that name the process which launch() has started, unless that is done.
+    base::Status record() const;
 
   private:
     std::string identity_of(int pid, const std::string& start) const;
@@ -53,6 +55,7 @@ class Daemon {
     // The process that was last seen. Its start time tells it from a later one with its number.
     mutable int known_pid_ = 0;
     mutable std::string known_start_;
+    mutable bool needs_record_ = false;
 };
 
 // A daemon that a service keeps running. The service must reap its children.

@@ -293,9 +293,13 @@ base::Status start_worker() {
 }
 
 base::Status stop_worker() {
+    // While the runtime still runs. If it does not say, there may be pods.
+    const auto config = read_worker_config();
+    const auto sandboxes = config ? list_sandboxes(config->runtime()) : config.error();
     if (has_systemd() && ::access(kWorkerUnitFile, F_OK) == 0)
         TRY_VOID(run_tool({"systemctl", "disable", "--now", kWorkerUnit}, 120));
     TRY_VOID(worker_daemon().stop(SIGTERM));
+    if (sandboxes && sandboxes->empty()) TRY_VOID(Supervisor().stop("coredns"));
     return Supervisor().stop_node_programs();  // those of a killed service
 }
 

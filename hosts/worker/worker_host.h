@@ -22,7 +22,7 @@ base::Status join_worker(WorkerConfig config, const JoinOptions& options);
 bool has_worker(const std::string& host_directory);
 // Starts the service, also at boot, and waits until it reports no problem.
 base::Status start_worker();
-// Pods keep running, and so does their DNS.
+// Pods keep running, and so does CoreDNS if there are any.
 base::Status stop_worker();
 // None if all works.
 std::vector<std::string> worker_problems();

@@ -54,6 +54,17 @@ TEST(Daemon, KnowsItsProcessWithoutItsFiles) {
     EXPECT_EQ(own.pid(), 0);
 }
 
+TEST(Daemon, RecordsItsProcessOnceItCan) {
+    const auto directory = make_temporary_directory().value();
+    SupervisedDaemon daemon("sleep", *directory);
+    std::filesystem::create_directories(daemon.path("pid") + "/in-the-way");
+    EXPECT_FALSE(daemon.keep_running({{"sleep", "60"}}));
+    std::filesystem::remove_all(daemon.path("pid"));
+    EXPECT_TRUE(daemon.keep_running({{"sleep", "60"}}));
+    EXPECT_EQ(Daemon("sleep", *directory).pid(), daemon.pid());
+    EXPECT_TRUE(daemon.stop(SIGKILL).value());
+}
+
 TEST(Daemon, FindsItsProcessWithoutItsLogButNotFromACopy) {
     namespace fs = std::filesystem;
     const auto root = make_temporary_directory().value();

@@ -233,6 +233,7 @@ def pods_outlive_a_restart() -> None:
     first.kubectl("exec", "web", "--", "touch", "/var/tmp/same")
     first.coxctl("stop")
     equal(first.run("pgrep", "-x", "kubelet", "--runstates=R,S,D", check=False)[0], 1)
+    equal(first.run("pgrep", "-x", "coredns", "--runstates=R,S,D", check=False)[0], 0)
     equal(run("curl", "-s", "--noproxy", "*", first.address), "web\n")
     first.coxctl("start")
     equal(first.fetch("web", "web"), "web")
