@@ -90,6 +90,8 @@ def cited_paths_exist(page):
 
 
 def cited_flags_exist(page):
+    if page.name == "CHANGELOG.md":  # it names the flags that are gone
+        return
     text = page.read_text().replace("\\\n", "")
     spans = SPAN.findall(re.sub(r"^\| (etcd|etcdctl|kube-|All Kubernetes).*?\|.*?\|", "", prose(page), flags=re.M))
     commands = re.findall(r"\b(?:coxctl|coxswain|tools/dev) [^`#|$\n]*", text)
