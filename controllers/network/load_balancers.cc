@@ -144,6 +144,27 @@ class LoadBalancers final : public api::Controller {
         }
     }
 
+    // A DaemonSet has its ports on the Nodes where its pods are still to come, such as a new one.
+    std::set<std::string> nodes_with_host_port(const std::string& port) const {
+        std::set<std::string> out, daemon_sets;
+        for (const auto& object : pods_.by_index(kByHostPort, port)) {
+            const auto& spec = api::as<api::core::Pod>(*object).spec();
+            out.insert(spec.nodename());
+            const auto* owner = api::controller_of(*object);
+            if (owner == nullptr || owner->kind() != "DaemonSet" ||
+                !daemon_sets.insert(owner->uid()).second)
+                continue;
+            for (const auto& node : nodes_.list())
+                if (std::ranges::all_of(spec.nodeselector(), [&](const auto& wanted) {
+                        const auto& labels = api::meta_of(*node).labels();
+                        const auto found = labels.find(wanted.first);
+                        return found != labels.end() && found->second == wanted.second;
+                    }))
+                    out.insert(api::meta_of(*node).name());
+        }
+        return out;
+    }
+
     std::vector<BalancerDecision> plan() {
         std::vector<BalancedService> services;
         std::map<std::string, std::set<std::string>> host_ports;  // by Node
@@ -159,8 +180,8 @@ class LoadBalancers final : public api::Controller {
             for (const auto& port : one.service->spec().ports()) {
                 const std::string name = api::port_name(port.protocol(), port.port());
                 wanted.insert(name);
-                for (const auto& pod : pods_.by_index(kByHostPort, name))
-                    host_ports[api::as<api::core::Pod>(*pod).spec().nodename()].insert(name);
+                for (const std::string& node : nodes_with_host_port(name))
+                    host_ports[node].insert(name);
             }
         }
         if (services.empty()) {

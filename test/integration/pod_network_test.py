@@ -32,6 +32,9 @@ def the_defaults_follow_the_pod_network() -> None:
     code, output = apply_spec("pod-network: flannel\nnetwork-policy: false\n")
     equal(code, 1)
     contains(output, "opens the pods that policies isolate")
+    equal(apply_spec("pod-network: flannel\nnode-port-addresses: 192.0.2.0/24\n")[0], 0)
+    equal(apply_spec("pod-network: flannel\n")[0], 0)
+    contains(host.coxctl("config", "get"), "node-port-addresses: 192.0.2.0/24")
 
 
 def ports(*numbers: int) -> list[dict[str, object]]:
@@ -105,6 +108,18 @@ def the_controller_leaves_each_port_with_its_holder() -> None:
     contains(outcome("ssh"), "uses the port TCP/22")
 
 
+def a_daemon_set_has_its_port_on_a_node_that_it_has_yet_to_reach() -> None:
+    container = {"name": "c", "image": "i", "ports": [{"containerPort": 1, "hostPort": 86}]}
+    labels = {"app": "edge"}
+    template = {"metadata": {"labels": labels}, "spec": {"containers": [container], "schedulerName": "none"}}
+    template["spec"] |= {"tolerations": [{"operator": "Exists"}]}
+    body = {"metadata": {"name": "edge"}, "spec": {"selector": {"matchLabels": labels}, "template": template}}
+    host.api.call("POST", "/apis/apps/v1/namespaces/default/daemonsets", body)
+    eventually("its pod waits", lambda: host.api.call("GET", f"{PODS}?labelSelector=app%3Dedge")["items"])
+    add_service("edge", 86, type="LoadBalancer")
+    await_outcome("edge", "uses the port TCP/86")
+
+
 def a_node_learns_only_the_network_of_other_pods() -> None:
     env = [{"name": "PASSWORD", "value": "hidden"}]
     main_ports = [{"containerPort": 1}, {"name": "http", "containerPort": 2}]
@@ -142,6 +157,7 @@ main(
         a_newcomer_is_refused_a_published_port,
         a_service_cannot_add_a_port_that_is_taken,
         the_controller_leaves_each_port_with_its_holder,
+        a_daemon_set_has_its_port_on_a_node_that_it_has_yet_to_reach,
         a_node_learns_only_the_network_of_other_pods,
     ]
 )
