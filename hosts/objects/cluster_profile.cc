@@ -218,7 +218,9 @@ base::Status ClusterProfile::check() const {
 void add_pod_network_defaults(const Spec& current, bool is_adopted, Spec* wanted) {
     if (!wanted->contains(kPodNetworkKey)) return;
     const auto add = [&](const std::string& key, const char* value, bool suits_new_network) {
-        if (current.contains(kPodNetworkKey) ? current.contains(key) : suits_new_network)
+        if (const auto kept = current.find(key); kept != current.end())
+            wanted->insert(*kept);
+        else if (!current.contains(kPodNetworkKey) && suits_new_network)
             wanted->try_emplace(key, std::vector<std::string>{value});
     };
     add("node-port-addresses", "0.0.0.0/0", true);

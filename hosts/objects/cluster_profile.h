@@ -45,8 +45,9 @@ BOOST_DESCRIBE_STRUCT(ClusterProfile, (),
                        enforces_network_policy, has_registries, registries))
 
 // Adds to `wanted` the settings that come with a pod network, unless it has them. `current` is the
-// specification that it replaces, or empty. They open ports, so a cluster that already has a pod
-// network without them does not get them, and one that `is_adopted` publishes no Service. Pure.
+// specification that it replaces, or empty, whose values stay. They open ports, so a cluster that
+// already has a pod network without them does not get them, and one that `is_adopted` publishes no
+// Service. Pure.
 void add_pod_network_defaults(const Spec& current, bool is_adopted, Spec* wanted);
 
 // The part that follows from a config.yaml. Without pod-network, the error says how to set it.
