@@ -118,11 +118,34 @@ base::Status force_apply(const ApiEndpoint& api, const std::string& path, const 
     return applied ? base::Status() : api::from_status(api::to_status(applied.error()));
 }
 
+bool is_clusters_own(const json::value& binding) {
+    const std::string name = string_at(binding, "/metadata/name");
+    return object_at(binding, "/metadata/labels").contains("kubernetes.io/bootstrapping") ||
+           name.starts_with("coxswain:") || name.starts_with("kubeadm:");
+}
+
+// A binding's role is immutable, so it must be replaced.
+bool changes_role(const json::value& live, const json::value& object) {
+    return string_at(object, "/apiVersion").starts_with("rbac.authorization.k8s.io/") &&
+           !is_clusters_own(live) &&
+           (value_at(live, "/roleRef/kind") != value_at(object, "/roleRef/kind") ||
+            value_at(live, "/roleRef/name") != value_at(object, "/roleRef/name"));
+}
+
 struct ManifestApplier {
     ApiEndpoint api;
     std::string secret;  // for fields_to_apply()
     bool is_dry_run = false;
     std::map<std::string, json::value> discovery;
+
+    // Whether the API server would create it, if its name were free.
+    base::Status validate(const json::value& object) {
+        TRY(const std::string collection, find_collection(api, object, &discovery));
+        const auto made = api.call("POST", collection + "?fieldValidation=Strict&dryRun=All",
+                                   fields_to_apply(object, nullptr, secret));
+        if (made || api::is_already_exists(made.error())) return {};
+        return api::from_status(api::to_status(made.error()));
+    }
 
     base::Status apply(const json::value& object) {
         TRY(const std::string collection, find_collection(api, object, &discovery));
@@ -131,10 +154,18 @@ struct ManifestApplier {
                 fmt::format("{:?} has no such kind", string_at(object, "/apiVersion")));
         const std::string path =
             collection + "/" + net::percent_encode(string_at(object, "/metadata/name"));
-        const auto live = api.call("GET", path);
-        if (!live && !api::is_not_found(live.error())) return live.error();
-        return force_apply(api, path, fields_to_apply(object, live.value_or(nullptr), secret),
-                           is_dry_run);
+        const auto found = api.call("GET", path);
+        if (!found && !api::is_not_found(found.error())) return found.error();
+        json::value live = found.value_or(nullptr);
+        if (found && changes_role(live, object)) {
+            TRY_VOID(validate(object));
+            if (is_dry_run) return {};
+            // Another node may have replaced it meanwhile.
+            const json::object same{{"uid", value_at(live, "/metadata/uid")}};
+            TRY_VOID(api.call("DELETE", path, json::object{{"preconditions", same}}));
+            live = nullptr;
+        }
+        return force_apply(api, path, fields_to_apply(object, live, secret), is_dry_run);
     }
 };
 
@@ -148,9 +179,11 @@ bool defines(const json::value& definition, const json::value& object) {
             string_at(definition, "/spec/names/kind") == string_at(object, "/kind"));
 }
 
-bool creates_namespace_of(const json::value& other, const json::value& object) {
-    return string_at(other, "/kind") == "Namespace" &&
-           string_at(other, "/metadata/name") == string_at(object, "/metadata/namespace");
+bool has_namespace_among(const json::value& object, const std::vector<SpecObject>& others) {
+    return std::ranges::any_of(others, [&](const SpecObject& other) {
+        return string_at(other.json, "/kind") == "Namespace" &&
+               string_at(other.json, "/metadata/name") == string_at(object, "/metadata/namespace");
+    });
 }
 
 // Whether the API server may accept `object` once the `others` are applied.
@@ -158,10 +191,8 @@ bool may_be_cured(const base::Error& error, const json::value& object,
                   const std::vector<SpecObject>& others) {
     // Admission depends on objects such as ServiceAccounts, PriorityClasses and quotas.
     if (error.code == base::Code::kPermissionDenied) return true;
-    return std::ranges::any_of(others, [&](const SpecObject& other) {
-        return defines(other.json, object) ||
-               (api::is_not_found(error) && creates_namespace_of(other.json, object));
-    });
+    return std::ranges::any_of(
+        others, [&](const SpecObject& other) { return defines(other.json, object); });
 }
 
 // `binding` is in the cluster. Only a RoleBinding has a namespace there.
@@ -188,8 +219,7 @@ base::Status withdraw_binding(const ApiEndpoint& api, const json::value& binding
                     space.empty() ? "clusterrolebindings" : "namespaces/" + space + "/rolebindings",
                     net::percent_encode(name));
     // The cluster needs its own bindings, so they lose only what the manifest has changed.
-    if (object_at(binding, "/metadata/labels").contains("kubernetes.io/bootstrapping") ||
-        name.starts_with("coxswain:") || name.starts_with("kubeadm:"))
+    if (is_clusters_own(binding))
         return force_apply(api, path,
                            json::object{{"apiVersion", value_at(binding, "/apiVersion")},
                                         {"kind", value_at(binding, "/kind")},
@@ -245,7 +275,13 @@ base::Result<std::vector<std::string>> rejected_manifests(const MasterHost& host
     ManifestApplier applier{.api = {host.api_url(), host.api_tls()}, .is_dry_run = true};
     std::vector<std::string> out;
     for (const SpecObject& object : changed) {
-        const base::Status done = applier.apply(object.json);
+        base::Status done = applier.apply(object.json);
+        // A dry run creates no namespace, so one that exists stands in for it.
+        if (!done && api::is_not_found(done.error()) && has_namespace_among(object.json, changed)) {
+            json::value moved = object.json;
+            moved.at("metadata").as_object()["namespace"] = "default";
+            done = applier.validate(moved);
+        }
         if (done || may_be_cured(done.error(), object.json, changed)) continue;
         out.push_back(fmt::format("manifests: {}: {}", object.origin, done.error().message));
         // Each of the others would wait as long.

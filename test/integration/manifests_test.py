@@ -38,6 +38,7 @@ def what_the_api_server_rejects_is_not_rolled_out() -> None:
         ("{apiVersion: v1, kind: ConfigMap, metadata: {name: c, namespace: new}, date: {}}", ".date"),
         ("{apiVersion: v1, kind: ConfigMap, metadata: {name: c, namespace: nwe}}", '"nwe" not found'),
         ("{apiVersion: v1, kind: Service, metadata: {name: s}}", "spec.ports: Required"),
+        ("{apiVersion: v1, kind: Service, metadata: {name: s, namespace: new}}", "spec.ports: Required"),
         ("{apiVersion: v1, kind: ConfigMapp, metadata: {name: c}}", "has no such kind"),
     ):
         a.fails("config", "apply", "--dry-run", spec_with(space, document), reason=reason)
@@ -82,6 +83,9 @@ def a_binding_that_leaves_grants_nothing() -> None:
     a.kubectl("create", "-f-", stdin=binding("RoleBinding", "eve", 'labels: {coxswain-manifest: "true"}'))
     apply(*kept)
     eventually("only the others remain", lambda: allowed() == ["ann", "bob", "eve"], pause=0.3)
+    apply(*(one.replace("name: view", "name: system:discovery") for one in kept))
+    eventually("they have the other role", lambda: allowed() == ["eve"], pause=0.3)
+    equal(field("rolebinding/bob", ".roleRef.name"), "system:discovery")
 
 
 def exported_objects_settle() -> None:
