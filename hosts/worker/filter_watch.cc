@@ -1,12 +1,16 @@
 #include "hosts/worker/filter_watch.h"
 
+#include <unistd.h>
+
 #include <algorithm>
 
 #include "api/client/http_client.h"
 #include "api/client/informer.h"
 #include "api/ip.h"
 #include "api/proto/networking_v1.pb.h"
+#include "base/clock.h"
 #include "hosts/system/own_address.h"
+#include "hosts/system/remove_tree.h"
 #include "hosts/worker/filter_rules.h"
 #include "hosts/worker/node_credentials.h"
 #include "hosts/worker/supervisor.h"
@@ -14,6 +18,11 @@
 namespace tools {
 
 namespace {
+
+// In kWorkerState. It exists if the cluster had no policy when the API last responded.
+constexpr const char* kNoPolicyMark = "no-policies";
+// How long a start waits for the API, before it trusts that mark.
+constexpr base::Millis kApiPatience{10'000};
 
 // The pods that run when the gate is created stay connected until kube-router decides. ptp gives
 // the host's end of each pair the gateway's address.
@@ -76,7 +85,7 @@ class Watch final : public FilterWatch {
         net::ClientOptions options{{"127.0.0.1", kBalancerPort}, node_api().tls};
         auto out = std::make_unique<api::Informer>(
             loop_, api::make_http_client(loop_, std::move(options)), resource,
-            api::InformerOptions{.field_selector = fields, .max_backoff = base::Millis(3000)});
+            api::InformerOptions{.field_selector = fields, .max_backoff = base::Millis(1000)});
         // keep() tries again after a failure, and reports it.
         out->on_change([this](const auto&, const auto&) {
             timer_.after(base::Millis(0), [this] { (void)update_tables(); });
@@ -116,11 +125,15 @@ class Watch final : public FilterWatch {
     }
 
     base::Status update_gate() {
-        if (policies_ == nullptr)
-            has_policies_ = false;
-        else if (policies_->has_synced())
-            has_policies_ = policies_->size() > 0;
-        const bool is_wanted = has_policies_.value_or(true);
+        const std::string mark = worker_file(kNoPolicyMark);
+        if (policies_ == nullptr || policies_->has_synced()) {
+            const bool has_any = policies_ != nullptr && policies_->size() > 0;
+            if (std::exchange(has_policies_, has_any) != has_any)
+                (void)(has_any ? remove_tree(mark) : update_file(mark, ""));
+        }
+        // Static pods run without the API.
+        const bool is_wanted = has_policies_.value_or(
+            base::steady_now() < started_ + kApiPatience || ::access(mark.c_str(), F_OK) != 0);
         if (has_gate_ == is_wanted) return {};
         TRY(const auto running, pod_interfaces(cluster_));
         TRY_VOID(apply(is_wanted ? gate_rules(cluster_, running) : table_removal(kGateTable),
@@ -144,7 +157,9 @@ class Watch final : public FilterWatch {
     }
 
     bool exists(const std::string& table) const {
-        return run_tool({nft_, "list chain " + table + " prerouting"}).has_value();
+        // `nft flush table` leaves the chains, without their rules.
+        const auto chain = run_tool({nft_, "list chain " + table + " prerouting"});
+        return chain && chain->find(" jump ") != chain->npos;
     }
 
     base::Status apply(const std::string& rules, const char* context) const {
@@ -155,6 +170,7 @@ class Watch final : public FilterWatch {
     }
 
     base::Loop loop_{"filter"};
+    const base::SteadyTime started_ = base::steady_now();
     std::string inputs_;  // of the informers
     // The loop owns the rest.
     base::Timer timer_{loop_};

@@ -1,7 +1,7 @@
 #pragma once
 // FilterWatch: keeps the tables of filter_rules.h up to date. It watches NetworkPolicies and
 // LoadBalancer Services on a thread of its own, because a new pod or port must not wait for the
-// service's next pass. The gate exists unless the cluster is known to have no policy. The tables
+// service's next pass. The gate exists unless the cluster last had no policy. The tables
 // outlast the watch, so a restart opens nothing. Blocking; main thread.
 
 #include <memory>

@@ -10,6 +10,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 
 	"github.com/fsnotify/fsnotify"
 	core "k8s.io/api/core/v1"
@@ -34,6 +35,7 @@ type sandbox struct {
 	pod         *core.Pod // with the sandbox's address
 	isContested bool      // other Nodes may still take its address for another pod's
 	isSelected  bool      // by a policy
+	isStored    bool      // the API has its pod, and the controller sees it
 }
 
 func (r cniResult) podKey() string {
@@ -83,9 +85,14 @@ func (v *view) listPods() (out []any) {
 		}
 	}
 	for _, result := range readResults() {
-		stored := own[result.podKey()]
-		if stored == nil {
-			continue
+		stored, isStored := own[result.podKey()]
+		if !isStored {
+			// A static pod may have no mirror pod. Its labels are unknown, so it waits if a policy could select it.
+			stored = &core.Pod{}
+			stored.Namespace, stored.Name, _ = strings.Cut(result.podKey(), "/")
+			if len(must(v.policies.GetIndexer().IndexKeys(cache.NamespaceIndex, stored.Namespace))) > 0 {
+				continue
+			}
 		}
 		link, ip := result.Result.Interfaces[0].Name, result.Result.IPs[0].Address.Addr().String()
 		pod := *stored
@@ -95,8 +102,10 @@ func (v *view) listPods() (out []any) {
 		if isContested {
 			klog.Infof("%s waits, because the status of another pod still has its address %s", result.podKey(), ip)
 		}
-		v.local = append(v.local, &sandbox{link: link, pod: &pod, isContested: isContested})
-		v.all = append(v.all, &pod)
+		v.local = append(v.local, &sandbox{link: link, pod: &pod, isContested: isContested, isStored: isStored})
+		if isStored {
+			v.all = append(v.all, &pod)
+		}
 	}
 	for _, pod := range v.all {
 		out = append(out, pod)

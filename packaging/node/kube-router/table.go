@@ -107,7 +107,7 @@ func (t *table) endSync(jumps string) error {
 	}
 	gate := "flush set " + admittedSet + "\n"
 	for _, one := range t.cluster.local {
-		if !strings.Contains(jumps, " saddr "+one.pod.Status.PodIP+" ") {
+		if one.isStored && !strings.Contains(jumps, " saddr "+one.pod.Status.PodIP+" ") {
 			klog.Exit("the Node's address has changed")
 		}
 		if !one.isContested && (err == nil || !one.isSelected) {

@@ -6,6 +6,7 @@ import concurrent.futures
 import contextlib
 import ctypes
 import itertools
+import json
 import os
 import re
 import selectors
@@ -17,7 +18,7 @@ from typing import TypeVar
 
 from conformance.nodes.node_host import BUSYBOX, start_cluster
 from conformance.nodes.policy_model import NAMESPACES, PORTS, PROTOCOLS, End, Generator, Json, allows
-from harness import contains, equal, eventually, main, run
+from harness import COXCTL, contains, equal, eventually, main, run
 from harness.namespaces import NETWORK, OWN, isolate
 
 T = TypeVar("T")
@@ -164,10 +165,14 @@ def node_cidr(name: str) -> str:
     return str(api.call("GET", f"/api/v1/nodes/{name}")["spec"]["podCIDR"])
 
 
+def talking(name: str) -> str:
+    """A script whose first command sends the name to the outside, and that goes on sending it."""
+    return f"while :; do timeout 1 nslookup {name}. {OWN}:80; sleep 0.1; done"
+
+
 def create_talker(name: str, namespace: str) -> End:
-    """A pod whose first command sends its name to the outside, and that goes on sending it."""
     pod = End(name, namespace=namespace)
-    create_pod(pod, second.name, f"while :; do timeout 1 nslookup {name}. {OWN}:80; sleep 0.1; done")
+    create_pod(pod, second.name, talking(name))
     return pod
 
 
@@ -270,9 +275,21 @@ def a_policy_that_cannot_be_programmed_fails_closed() -> None:
 def policies_return_after_a_firewall_reload() -> None:
     policies = [denial("again", "red", "Egress")]
     set_policies(policies)
-    second.run("nft", "flush ruleset")
-    eventually("the gate is back", lambda: "coxswain-gate" in second.run("nft", "list tables"))
-    await_model(policies, "after the reload")
+    for flush in "flush ruleset", "flush table inet coxswain-gate":
+        second.run("nft", flush)
+        eventually("the gate is back", lambda: "jump from_pod" in second.run("nft", "list ruleset"))
+        await_model(policies, flush)
+
+
+def a_static_pod_needs_no_mirror_pod() -> None:
+    container = {"name": "c", "image": BUSYBOX, "command": ["sh", "-c", talking("static")]}
+    spec = {"containers": [container], "terminationGracePeriodSeconds": 0}
+    pod = {"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "static", "namespace": "absent"}, "spec": spec}
+    second.write("/opt/static.json", json.dumps(pod))
+    drop_in = {"apiVersion": "kubelet.config.k8s.io/v1beta1", "kind": "KubeletConfiguration"}
+    drop_in["staticPodPath"] = "/opt/static.json"
+    second.write("/etc/coxswain-worker/kubelet.d/static.conf", json.dumps(drop_in))
+    eventually("it is admitted", lambda: has_sent("static"), 120)
 
 
 def policies_hold_through_a_boot() -> None:
@@ -296,6 +313,16 @@ def the_last_policy_takes_the_rules_with_it() -> None:
     first.await_doctor()
 
 
+def without_a_policy_a_boot_needs_no_api() -> None:
+    for node in nodes:
+        node.power_off()
+    second.power_on()
+    received.clear()
+    start = second.start(COXCTL, "start")
+    eventually("the static pod has its network", lambda: has_sent("static"), 120)
+    start.kill()
+
+
 isolate()
 nodes = first, second = start_cluster(members=1, workers=1)
 api = first.api
@@ -308,7 +335,9 @@ main(
         a_pod_without_egress_has_no_other_way,
         a_policy_that_cannot_be_programmed_fails_closed,
         policies_return_after_a_firewall_reload,
+        a_static_pod_needs_no_mirror_pod,
         policies_hold_through_a_boot,
         the_last_policy_takes_the_rules_with_it,
+        without_a_policy_a_boot_needs_no_api,
     ]
 )
