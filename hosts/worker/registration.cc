@@ -18,32 +18,33 @@ namespace tools {
 
 namespace {
 
-// In kWorkerState, so that it outlasts a reboot. It exists if the Node was cordoned when last seen.
-constexpr const char* kCordonMark = "cordoned";
+// In kWorkerState, so that it outlasts a reboot. It exists from the Node's registration until the
+// worker sees it deleted while it was schedulable.
+constexpr const char* kRegisteredMark = "registered";
 
 std::string own_node_query(const WorkerView& view) {
     return "/api/v1/nodes?fieldSelector=" +
            net::percent_encode("metadata.name=" + view.config.name);
 }
 
-void note_cordon(const json::value& node) {
-    if (value_at(node, "/spec/unschedulable") == true)
-        (void)update_file(worker_file(kCordonMark), "");
-    else
-        ::unlink(worker_file(kCordonMark).c_str());
+bool is_cordoned(const json::value& node) {
+    return value_at(node, "/spec/unschedulable") == true;
 }
 
-// A drain and a deletion may both fit between two reads, so it replays the changes since the last.
-base::Status note_last_cordon(const WorkerView& view, const std::string& version) {
+// A drain and a deletion may both fit between two reads, so it replays the changes since `version`.
+base::Status note_last_cordon(const WorkerView& view, const std::string& version, bool* cordoned) {
     const ApiEndpoint api = node_api();
     TRY(const auto changes,
         http_call(fmt::format("{}{}&watch=true&timeoutSeconds=1&resourceVersion={}", api.url,
                               own_node_query(view), net::percent_encode(version)),
                   api.tls, api.timeout));
-    for (const std::string& line : lines_of(changes.text()))
-        if (const auto change = api::parse_json(line).value_or(nullptr);
-            string_at(change, "/type") == "DELETED")
-            note_cordon(value_at(change, "/object"));
+    for (const std::string& line : lines_of(changes.text())) {
+        const auto change = api::parse_json(line).value_or(nullptr);
+        if (string_at(change, "/type") == "DELETED")
+            *cordoned = is_cordoned(value_at(change, "/object"));
+        // The changes have been compacted, during a long partition.
+        if (value_at(change, "/object/code") == 410) *cordoned = true;
+    }
     return {};
 }
 
@@ -79,23 +80,29 @@ base::Result<json::value> NodeRegistration::follow(const WorkerView& view, bool 
     const json::value& node = value_at(list, "/items/0");
     if (node.is_null()) return handle_absence(view, kubelet_runs);
     version_ = string_at(list, "/metadata/resourceVersion");
-    note_cordon(node);
+    was_cordoned_ = is_cordoned(node);
+    (void)update_file(worker_file(kRegisteredMark), "");
     TRY_VOID(check_rival(view, node, kubelet_runs));
     return node;
 }
 
 base::Error NodeRegistration::handle_absence(const WorkerView& view, bool kubelet_runs) {
     holds_kubelet_ = true;
-    if (!version_.empty())
-        if (const auto noted = note_last_cordon(view, version_); !noted) return noted.error();
-    version_.clear();
-    holds_kubelet_ = ::access(worker_file(kCordonMark).c_str(), F_OK) == 0;
+    const std::string mark = worker_file(kRegisteredMark);
+    if (!version_.empty()) {
+        if (const auto noted = note_last_cordon(view, version_, &was_cordoned_); !noted)
+            return noted.error();
+        if (!was_cordoned_) ::unlink(mark.c_str());
+        version_.clear();
+    }
+    holds_kubelet_ = ::access(mark.c_str(), F_OK) == 0;
     if (!holds_kubelet_)
         return base::not_found("The kubelet has not registered the Node. Read " +
                                worker_file("kubelet/log") + ".");
     if (kubelet_runs)
         return base::not_found(
-            "The Node was cordoned and deleted. Run coxctl leave there. After coxctl stop and "
+            "The Node was deleted, and may have been drained. Run coxctl leave there. After coxctl "
+            "stop and "
             "coxctl start, it returns cordoned.");
     const auto made = node_api().call("POST", "/api/v1/nodes", cordoned_node(view.config));
     return made ? base::not_found("The Node is returning cordoned") : made.error();

@@ -1,7 +1,7 @@
 #pragma once
 // NodeRegistration: decides whether this host's kubelet may register as its Node. It may not while
-// another host runs as that Node, and a Node that was deleted while it was cordoned returns only
-// cordoned. Blocking; main thread.
+// another host runs as that Node, and a deleted Node returns cordoned, unless the worker has seen
+// that it was schedulable until then. Blocking; main thread.
 
 #include <boost/json/value.hpp>
 
@@ -25,6 +25,7 @@ class NodeRegistration {
 
     bool holds_kubelet_ = false;
     std::string version_;        // the last resourceVersion at which the Node existed, or ""
+    bool was_cordoned_ = false;  // at that version
     std::string owned_address_;  // the last address of this host that the Node has had
     std::string renewal_;        // of the Node's Lease, while the kubelet waits for a rival
     base::SteadyTime renewed_;   // when that was first seen
