@@ -131,10 +131,11 @@ struct NodeChecks : Checks {
             if ((error.empty() && failures.empty()) || ++shown > kMaxNodeFindings) continue;
             // The probe of the port is more exact than the API server's error.
             add(kWarning, Check::kNodes, node,
-                fmt::format("kubectl logs and exec fail on {}: {}", node,
-                            failures.empty() ? error
-                                             : fmt::format("its kubelet's port {}: {}", address,
-                                                           groups_text(failures))),
+                fmt::format(
+                    "kubectl logs and exec {}fail on {}: {}", error.empty() ? "can " : "", node,
+                    failures.empty()
+                        ? error
+                        : fmt::format("its kubelet's port {}: {}", address, groups_text(failures))),
                 cure_for_connection(node, failures));
         }
     }

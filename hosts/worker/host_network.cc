@@ -1,8 +1,10 @@
 #include "hosts/worker/host_network.h"
 
 #include <absl/cleanup/cleanup.h>
+#include <absl/strings/str_split.h>
 #include <arpa/inet.h>
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 #include <linux/ethtool.h>
 #include <linux/sockios.h>
 #include <net/if.h>
@@ -14,7 +16,6 @@
 
 #include "base/file.h"
 #include "hosts/system/own_address.h"
-#include "hosts/upstream_flags/table.h"
 #include "hosts/worker/filter_rules.h"
 #include "hosts/worker/supervisor.h"
 
@@ -37,6 +38,24 @@ bool edit_forwarding(const WorkerView& view, const char* verb, const char* side)
     return view.host.programs.contains("iptables") &&
            run_tool({view.host.program("iptables"), "--wait", verb, "FORWARD", side,
                      view.cluster.pod_cidr, "--jump", "ACCEPT"});
+}
+
+// nullopt if the DNS server at that IPv4 address does not respond. The name "" is the root.
+std::optional<int> count_answers(const std::string& ip, const std::string& name) {
+    // RFC 1035: a header with one question, the name, type A and class IN.
+    std::string query{0, 1, 1, 0, 0, 1, 0, 0, 0, 0, 0, 0};
+    for (const absl::string_view label : absl::StrSplit(name, '.', absl::SkipEmpty()))
+        query.append(1, char(label.size())).append(label.data(), label.size());
+    query += {0, 0, 1, 0, 1};
+    const sockaddr_in server{AF_INET, htons(53), {::inet_addr(ip.c_str())}};
+    pollfd socket{::socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0), POLLIN};
+    const absl::Cleanup close = [&] { ::close(socket.fd); };
+    unsigned char header[8] = {};  // it ends with the number of answers
+    if (::connect(socket.fd, reinterpret_cast<const sockaddr*>(&server), sizeof server) == 0 &&
+        ::send(socket.fd, query.data(), query.size(), 0) > 0 && ::poll(&socket, 1, 1000) == 1 &&
+        ::recv(socket.fd, header, sizeof header, MSG_DONTWAIT) > 0)
+        return header[7];
+    return std::nullopt;
 }
 
 }  // namespace
@@ -131,22 +150,25 @@ base::Status remove_policy_rules(const HostFacts& host) {
 }
 
 base::Status probe_dns(const ClusterProfile& cluster) {
-    // RFC 1035: a header with one question, the name, type A and class IN.
-    std::string query{0, 1, 1, 0, 0, 1, 0, 0, 0, 0, 0, 0};
     const std::string name = "kubernetes.default.svc." + cluster.domain;
-    for (const auto& label : hosts::upstream_flags::split_fields(name, '.'))
-        query.append(1, char(label.size())).append(label);
-    query += {0, 0, 1, 0, 1};
-    const sockaddr_in server{AF_INET, htons(53), {::inet_addr(cluster.dns_address.c_str())}};
-    pollfd socket{::socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0), POLLIN};
-    const absl::Cleanup close = [&] { ::close(socket.fd); };
-    char header[8] = {};  // it ends with the number of answers
-    if (::connect(socket.fd, reinterpret_cast<const sockaddr*>(&server), sizeof server) == 0 &&
-        ::send(socket.fd, query.data(), query.size(), 0) > 0 && ::poll(&socket, 1, 1000) == 1 &&
-        ::recv(socket.fd, header, sizeof header, MSG_DONTWAIT) > 0 && header[7] != 0)
-        return {};
+    if (count_answers(cluster.dns_address, name) > 0) return {};
     return base::unavailable(fmt::format("DNS at {} does not resolve {}. Read {}.",
                                          cluster.dns_address, name, worker_file("coredns/log")));
+}
+
+base::Status probe_resolvers(const std::string& resolv_conf) {
+    const std::vector<std::string> resolvers = nameservers_in(resolv_conf);
+    if (resolvers.empty())
+        return base::unavailable(
+            "/etc/resolv.conf cannot be read or names no resolver, so pods and image pulls resolve "
+            "no outside name. Restore it, or the file that it links to.");
+    for (int attempt = 0; attempt < 2; ++attempt)
+        for (const std::string& ip : resolvers)
+            if (ip.find(':') != ip.npos || count_answers(ip, "")) return {};
+    return base::unavailable(fmt::format(
+        "No resolver of this host responds to a query: {}. Correct /etc/resolv.conf, or the path "
+        "to them.",
+        fmt::join(resolvers, ", ")));
 }
 
 }  // namespace tools

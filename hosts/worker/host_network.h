@@ -30,6 +30,8 @@ base::Status probe_policy_sync(bool has_rules);
 base::Status remove_policy_rules(const HostFacts& host);
 // Whether this host's CoreDNS resolves the Service kubernetes.
 base::Status probe_dns(const ClusterProfile& cluster);
+// Whether one of the host's resolvers responds. One with an IPv6 address is taken to.
+base::Status probe_resolvers(const std::string& resolv_conf);
 
 // The ports that a LoadBalancer Service must not take from this host. Blocking; any thread.
 // The TCP and UDP ports on which programs listen at `address` or at all addresses, as for the

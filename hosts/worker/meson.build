@@ -1,6 +1,7 @@
 # The host's side of a worker, and the tunnel to pods.
 sources += files(
   'balancer.cc',
+  'cni_plugins.cc',
   'dial_gate.cc',
   'evidence.cc',
   'filter_rules.cc',

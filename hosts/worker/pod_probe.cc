@@ -14,9 +14,9 @@
 
 #include "api/address_range.h"
 #include "api/codec/json.h"
-#include "base/program.h"
 #include "hosts/system/log_evidence.h"
 #include "hosts/system/network_probes.h"
+#include "hosts/worker/cni_plugins.h"
 #include "hosts/worker/evidence.h"
 #include "hosts/worker/filter_rules.h"
 #include "hosts/worker/host_network.h"
@@ -104,28 +104,12 @@ PodProbe::~PodProbe() {
         if (sandbox.namespace_fd >= 0) ::close(sandbox.namespace_fd);
 }
 
-// See the CNI specification, section 2.
 base::Result<boost::json::value> PodProbe::call_plugin(const HostFacts& host, std::size_t index,
                                                        const Sandbox& sandbox,
                                                        const char* verb) const {
-    const std::string input = std::string(kWorkerRun) + "/probe.json";
-    TRY_VOID(update_file(input, cni_));
-    const std::filesystem::path ipam = host.program("host-local");
-    TRY(const auto run,
-        base::run_program(
-            {.command = {host.program("ptp")},
-             .environment = {{"CNI_COMMAND", verb},
-                             {"CNI_CONTAINERID", fmt::format("{}{}", kProbeSandbox, index)},
-                             {"CNI_NETNS",
-                              fmt::format("/proc/{}/fd/{}", ::getpid(), sandbox.namespace_fd)},
-                             {"CNI_IFNAME", "eth0"},
-                             {"CNI_PATH", ipam.parent_path()}},
-             .input = input},
-            std::chrono::seconds(30)));
-    auto result = api::parse_json(run.output).value_or(nullptr);
-    if (run.exit.is_success()) return result;
-    return base::unavailable("ptp " + run.exit.text() + ": " +
-                             as_clause(string_at(result, "/msg")));
+    return call_cni_plugin(host,
+                           {"ptp", verb, fmt::format("{}{}", kProbeSandbox, index),
+                            fmt::format("/proc/{}/fd/{}", ::getpid(), sandbox.namespace_fd), cni_});
 }
 
 base::Status PodProbe::attach(const HostFacts& host, std::size_t index, Sandbox* sandbox) const {

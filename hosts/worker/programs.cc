@@ -324,6 +324,10 @@ std::string ptp_config(const std::string& node_cidr, int mtu) {
     return fmt::format("{{{}, {}}}\n", kCniNetwork, ptp_fields(node_cidr, mtu));
 }
 
+std::string portmap_config() {
+    return fmt::format("{{{}, {}}}\n", kCniNetwork, kCniPortmap);
+}
+
 std::string nftables_rules(const ClusterProfile& cluster) {
     return fill(kNftablesRules, cluster, fmt::arg("pods", cluster.pod_cidr));
 }

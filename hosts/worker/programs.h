@@ -51,8 +51,9 @@ std::vector<std::string> nameservers_in(const std::string& resolv_conf);
 std::string pod_resolv_conf(const WorkerView& view);
 // `mtu` is that of the host's interface.
 std::string cni_config(const std::string& node_cidr, int mtu);
-// What a runtime passes to the first plugin of that list.
+// What a runtime passes to each plugin of that list.
 std::string ptp_config(const std::string& node_cidr, int mtu);
+std::string portmap_config();
 // Replaces the table "coxswain" atomically.
 std::string nftables_rules(const ClusterProfile& cluster);
 

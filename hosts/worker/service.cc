@@ -15,6 +15,7 @@
 #include "hosts/system/progress.h"
 #include "hosts/system/remove_tree.h"
 #include "hosts/worker/balancer.h"
+#include "hosts/worker/cni_plugins.h"
 #include "hosts/worker/evidence.h"
 #include "hosts/worker/filter_watch.h"
 #include "hosts/worker/host_network.h"
@@ -125,6 +126,12 @@ class WorkerService : private Steps {
         step("limits", 15s, check_host_limits);
         step("processes", 15s, [this] { return supervisor_.check_processes(); });
         if (view_.address.empty()) return;
+        step("resolvers", 30s, [this] {
+            // A host in an air gap has never had one.
+            base::Status found = probe_resolvers(view_.resolv_conf);
+            has_had_resolver_ = has_had_resolver_ || found;
+            return has_had_resolver_ ? found : base::Status();
+        });
         step("programs", 60s, [this] { return check_programs(view_); });
         step("server", 5s, [this] { return check_own_server(view_.config); });
     }
@@ -175,7 +182,7 @@ class WorkerService : private Steps {
         make_all_due();
         if (cluster->is_built_in()) return {};
         for (const char* name : {"dns-certificate", "coredns", "dns", "cni", "forwarding", "pods",
-                                 "sandbox", "peers", "flanneld", "overlay"})
+                                 "sandbox", "host-ports", "peers", "flanneld", "overlay"})
             steps_.erase(name);
         probe_ = nullptr;
         TRY_VOID(supervisor_.stop("coredns"));
@@ -268,6 +275,8 @@ class WorkerService : private Steps {
         if (step("cni", 5s, [&] { return set_up_cni(cidr); }) && probe_ != nullptr) probe_pods();
         for (const char* name : {"cni", "sandbox"})
             repair(name, 5s, [this] { return release_leaked_addresses(view_); });
+        step("host-ports", 10s, [this] { return probe_host_ports(view_.host); });
+        repair("host-ports", 2s, [this] { return restore_host_ports(view_.host); });
         step("peers", has_had_peer_ ? 15s : 3s, [this] { return find_peers(); });
         // A single node needs no overlay, and saves its memory.
         if (!has_had_peer_) return;
@@ -385,7 +394,8 @@ class WorkerService : private Steps {
                 return annotate(
                     {{api::kWorkerProblems, text.empty() ? json::value() : json::value(text)}});
             });
-        (void)update_file(kWorkerStatus, text);
+        // An outdated status would call a worker with a full disk healthy.
+        if (!update_file(kWorkerStatus, text)) ::unlink(kWorkerStatus);
     }
 
     LoopbackBalancer& balancer_;
@@ -404,6 +414,7 @@ class WorkerService : private Steps {
     bool lacks_node_ = false;
     bool lacks_routes_ = false;  // those of flannel
     bool has_had_peer_ = false;
+    bool has_had_resolver_ = false;
     bool has_service_rules_ = false;
     bool has_policy_rules_ = false;  // since kube-router's last start
 };

@@ -22,6 +22,7 @@
 #include "hosts/system/progress.h"
 #include "hosts/system/remove_tree.h"
 #include "hosts/system/retry.h"
+#include "hosts/worker/evidence.h"
 #include "hosts/worker/filter_rules.h"
 #include "hosts/worker/host_network.h"
 #include "hosts/worker/node_credentials.h"
@@ -265,7 +266,9 @@ std::vector<std::string> worker_problems() {
         return {fmt::format("The worker's service {}. Run kill -KILL {}, and coxctl start.",
                             trouble, pid)};
     const auto status = base::read_file(kWorkerStatus);
-    return lines_of(status ? *status : "It has no status: " + status.error().message);
+    if (status) return lines_of(*status);
+    const base::Status limits = check_host_limits();
+    return {limits ? "It has no status: " + status.error().message : limits.error().message};
 }
 
 base::Status start_worker() {

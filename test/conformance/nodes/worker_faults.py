@@ -2,16 +2,27 @@
 """Faults of workers, and recoveries of hosts that run pods. The worker repairs each, or doctor prints its evidence."""
 
 import shutil
+import socket
+import threading
 
 from conformance.nodes.node_host import STATE, NodeHost, join_line
 from harness import COXCTL, contains, equal, eventually, main
-from harness.namespaces import DISKS, NETWORK, isolate
+from harness.namespaces import DISKS, NETWORK, OWN, isolate
 
 isolate()
 first, second, spare = (NodeHost(f"n{i}", 10 + i).install() for i in (1, 2, 3))
 VIP = f"{NETWORK}.9"
 for host in first, spare:
     host.sh("mkdir /var/lib/haproxy")
+
+
+def refuse_queries() -> None:
+    """The hosts' resolver."""
+    with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as server:
+        server.bind((OWN, 53))
+        while True:
+            query, client = server.recvfrom(512)
+            server.sendto(query[:2] + b"\x81\x85" + query[4:], client)
 
 
 def names(text: str, *but_not: str, here: NodeHost = first) -> None:
@@ -42,6 +53,23 @@ def init_prints_a_control_plane_token_only_on_request() -> None:
 def lost_routes_of_flannel_return() -> None:
     second.sh("ip link set flannel.1 down; ip link set flannel.1 up")
     equal(first.fetch("client", "web"), "web")
+
+
+def host_ports_return_after_a_firewall_reload() -> None:
+    first.serve("edge", {"ports": [{"containerPort": 8080, "hostPort": 8081}]}, nodeName=second.name)
+    second.run("nft", "flush ruleset")
+    fetch = "timeout", "2", "busybox", "wget", "-qO-", f"http://{second.address}:8081"
+    eventually("the port serves", lambda: first.run(*fetch).strip() == "edge", 60, 1)
+    first.kubectl("delete", "pod/edge", "--now")
+    first.await_doctor()
+
+
+def a_resolver_that_is_lost_is_named() -> None:
+    for text, problem in (f"nameserver {NETWORK}.99\n", f"responds to a query: {NETWORK}.99"), ("", "no resolver"):
+        second.write("/etc/resolv.conf", text)
+        names(problem)
+    second.write("/etc/resolv.conf", f"nameserver {OWN}\n")
+    first.await_doctor()
 
 
 def dropped_packets_are_told_apart() -> None:
@@ -103,8 +131,15 @@ def a_drained_and_deleted_node_returns_only_cordoned() -> None:
     first.kubectl("delete", "pod/late", "pod/client", "--now")
     first.kubectl("cordon", "n2")
     first.kubectl("delete", "node", "n2")
-    names("The Node was cordoned and deleted", here=second)
+    names("The Node was deleted, and may have been drained", here=second)
     second.coxctl("restart")
+    equal(first.field(".spec.unschedulable", "node/n2"), "true")
+    first.kubectl("uncordon", "n2")
+    second.coxctl("restart")
+    second.coxctl("stop")
+    first.kubectl("cordon", "n2")
+    first.kubectl("delete", "node", "n2")
+    second.coxctl("start")
     equal(first.field(".spec.unschedulable", "node/n2"), "true")
     first.kubectl("uncordon", "n2")
 
@@ -129,10 +164,13 @@ def a_replacement_keeps_the_role_without_the_node() -> None:
     contains(spare.coxctl("runbook", "lost-n1"), "has `--worker`")
 
 
+threading.Thread(target=refuse_queries, daemon=True).start()
 main(
     [
         init_prints_a_control_plane_token_only_on_request,
         lost_routes_of_flannel_return,
+        host_ports_return_after_a_firewall_reload,
+        a_resolver_that_is_lost_is_named,
         dropped_packets_are_told_apart,
         leaked_addresses_are_named_and_released,
         a_node_that_is_not_ready_keeps_the_error_of_its_runtime,
