@@ -5,7 +5,7 @@
 #include <memory>
 
 #include "api/client/client.h"
-#include "apiserver/auth/user.h"
+#include "apiserver/request/user.h"
 #include "base/calls.h"
 
 namespace apiserver {

@@ -3,7 +3,7 @@
 
 #include <string_view>
 
-#include "apiserver/auth/user.h"
+#include "apiserver/request/user.h"
 
 namespace apiserver {
 

@@ -5,7 +5,7 @@
 #include "apiserver/admission/static_manifests.h"
 #include "apiserver/audit/log.h"
 #include "apiserver/auth/request_header.h"
-#include "apiserver/discovery/metrics_page.h"
+#include "apiserver/handlers/metrics_page.h"
 #include "apiserver/flow/defaults.h"
 #include "apiserver/flow/flow_control.h"
 #include "apiserver/proxy/api_services.h"

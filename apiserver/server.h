@@ -11,7 +11,7 @@
 #include <string>
 #include <vector>
 
-#include "apiserver/auth/authentication.h"
+#include "apiserver/authentication.h"
 #include "apiserver/discovery/shared_openapi.h"
 #include "apiserver/registry/master_endpoints.h"
 #include "apiserver/worker.h"

@@ -4,7 +4,7 @@
 #include "apiserver/admission/admission.h"
 #include "apiserver/admission/webhooks.h"
 #include "apiserver/auth/authorization_config.h"
-#include "apiserver/custom/converter.h"
+#include "apiserver/registry/converter.h"
 #include "apiserver/discovery/store_probe.h"
 #include "apiserver/flow/flow_control.h"
 #include "apiserver/operations/watch.h"

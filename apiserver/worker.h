@@ -9,7 +9,7 @@
 #include <vector>
 
 #include "apiserver/auth/authorizer.h"
-#include "apiserver/auth/waiter.h"
+#include "apiserver/request/waiter.h"
 #include "apiserver/custom/definitions.h"
 #include "apiserver/discovery/documents.h"
 #include "apiserver/http/context.h"

@@ -3,7 +3,7 @@
 // for each cause of an outage, and tries them all again with the cures applied.
 
 #include "simulate/command.h"
-#include "simulate/input/scenario.h"
+#include "simulate/model/scenario.h"
 
 namespace simulate {
 

@@ -7,12 +7,12 @@ report_page = custom_target('report_page', input: ['report/report.html', 'report
   command: ['sh', '-c', '''printf 'R"page('; cat "$0"; echo '<script>'; cat "$1"; echo '</script>)page"' ''', '@INPUT@'])
 sources = files(
   'input/archive.cc', 'input/documents.cc', 'input/field.cc', 'input/files.cc', 'input/input.cc', 'input/live.cc',
-  'input/scenario.cc', 'input/trace.cc', 'model/completion.cc', 'model/dump.cc', 'model/load.cc', 'model/mirror.cc',
-  'model/nodes.cc', 'model/objects.cc', 'model/planner.cc', 'model/pod_model.cc', 'model/stand_ins.cc', 'report/diagnosis.cc',
-  'report/health.cc', 'report/metrics.cc', 'report/recorder.cc', 'report/summary.cc', 'report/usage.cc', 'report/verdict.cc',
+  'model/scenario.cc', 'input/trace.cc', 'model/completion.cc', 'model/dump.cc', 'model/load.cc', 'model/mirror.cc',
+  'model/nodes.cc', 'input/objects.cc', 'model/planner.cc', 'model/pod_model.cc', 'stand_ins.cc', 'report/diagnosis.cc',
+  'report/health.cc', 'model/metrics.cc', 'report/recorder.cc', 'report/summary.cc', 'report/usage.cc', 'report/verdict.cc',
   'caveats.cc', 'check.cc', 'command.cc', 'cures.cc', 'drain.cc', 'forks.cc', 'loader.cc', 'node_autoscaler.cc', 'pools.cc',
   'simulation.cc', 'size.cc', 'steps.cc', 'world.cc', 'input/objectives.cc', 'model/autoscaling.cc', 'model/groups.cc',
-  'model/traits.cc', 'model/webhooks.cc', 'report/assessment.cc', 'report/finding.cc', 'report/floors.cc', 'fixture.cc',
+  'model/traits.cc', 'model/webhooks.cc', 'report/assessment.cc', 'model/finding.cc', 'report/floors.cc', 'fixture.cc',
   'input/kustomization.cc', 'model/custom_workloads.cc', 'model/default_cluster.cc', 'model/worst_placement.cc',
   'report/coverage.cc', 'fewest_cures.cc')
 simulate_deps = [simulate_store_dep, apiserver_dep, controllers_dep, hollow_nodes_dep, kv_backup_dep, dep_re2,

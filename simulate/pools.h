@@ -3,7 +3,7 @@
 
 #include <set>
 
-#include "simulate/input/scenario.h"
+#include "simulate/model/scenario.h"
 #include "simulate/world.h"
 
 namespace simulate {

@@ -2,7 +2,7 @@
 // Simulation: one cluster, from its warm-up to the report of one run. A thread has at most one.
 // After the warm-up, the process may fork to run several scenarios from the same state.
 
-#include "simulate/model/stand_ins.h"
+#include "simulate/stand_ins.h"
 #include "simulate/node_autoscaler.h"
 #include "simulate/report/diagnosis.h"
 #include "simulate/report/recorder.h"

@@ -3,7 +3,7 @@
 // its expectations hold for several seeds. The search is local, and assumes that a further node
 // does no harm.
 
-#include "simulate/input/scenario.h"
+#include "simulate/model/scenario.h"
 
 namespace simulate {
 

@@ -5,7 +5,7 @@
 #include <span>
 
 #include "simulate/drain.h"
-#include "simulate/input/scenario.h"
+#include "simulate/model/scenario.h"
 #include "simulate/world.h"
 
 namespace simulate {

@@ -24,7 +24,7 @@
 #include "api/kinds/groups.h"
 #include "api/kinds/hosts.h"
 #include "api/kinds/job_status.h"
-#include "api/kinds/workloads.h"
+#include "api/kinds/core/workloads.h"
 
 namespace kinds {
 

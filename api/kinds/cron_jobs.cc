@@ -9,7 +9,7 @@
 #include "api/proto/batch_v1.pb.h"
 #include "base/ascii.h"
 #include "api/kinds/batch.h"
-#include "api/kinds/workloads.h"
+#include "api/kinds/core/workloads.h"
 
 namespace kinds {
 

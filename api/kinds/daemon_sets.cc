@@ -9,7 +9,7 @@
 #include "api/kinds/apps_status.h"
 #include "api/kinds/cells.h"
 #include "api/kinds/go_json.h"
-#include "api/kinds/workloads.h"
+#include "api/kinds/core/workloads.h"
 
 namespace kinds {
 

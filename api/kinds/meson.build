@@ -6,7 +6,7 @@ sources = files(
   'flowcontrol.cc', 'gated.cc', 'go_json.cc', 'groups.cc', 'hosts.cc', 'ingresses.cc', 'job_status.cc', 'kind.cc', 'meta.cc', 'metrics.cc',
   'network_policies.cc', 'networking.cc', 'node.cc', 'object_type.cc', 'pem.cc', 'place.cc', 'pod_certificates.cc', 'policy.cc', 'policy_types.cc', 'rbac.cc',
   'resource.cc', 'resource_slices.cc', 'scale.cc', 'scheduling.cc', 'selectable.cc', 'shared.cc', 'stateful_sets.cc', 'storage.cc', 'storage_classes.cc',
-  'storagemigration.cc', 'table.cc', 'workloads.cc', 'core/amounts.cc', 'core/annotations.cc', 'core/binding.cc', 'core/claims.cc', 'core/config.cc',
+  'storagemigration.cc', 'table.cc', 'core/workloads.cc', 'core/amounts.cc', 'core/annotations.cc', 'core/binding.cc', 'core/claims.cc', 'core/config.cc',
   'core/container_status.cc', 'core/container_warnings.cc', 'core/containers.cc', 'core/core.cc', 'core/endpoints.cc', 'core/environment.cc', 'core/events.cc',
   'core/nodes.cc', 'core/persistent_volumes.cc', 'core/placement.cc', 'core/placement_warnings.cc', 'core/pod_cells.cc', 'core/pod_defaults.cc',
   'core/pod_resize.cc', 'core/pod_security.cc', 'core/pod_spec.cc', 'core/pod_status.cc', 'core/pod_updates.cc', 'core/pod_usage.cc', 'core/pod_warnings.cc',

@@ -12,7 +12,7 @@
 #include "api/kinds/core/claims.h"
 #include "api/kinds/core/warnings.h"
 #include "api/kinds/go_json.h"
-#include "api/kinds/workloads.h"
+#include "api/kinds/core/workloads.h"
 
 namespace kinds {
 

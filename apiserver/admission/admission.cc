@@ -17,7 +17,7 @@
 #include "apiserver/admission/webhooks.h"
 #include "apiserver/auth/authorizer.h"
 #include "apiserver/custom/definitions.h"
-#include "apiserver/operations/reviews.h"
+#include "apiserver/auth/reviews.h"
 #include "base/clock.h"
 #include "base/log.h"
 #include "apiserver/admission/undecrypted.h"

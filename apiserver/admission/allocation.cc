@@ -5,7 +5,7 @@
 #include "api/proto/core_v1_service.pb.h"
 #include "api/proto/networking_v1.pb.h"
 #include "api/status.h"
-#include "apiserver/admission/node_ports.h"
+#include "apiserver/registry/node_ports.h"
 #include "apiserver/admission/service_index.h"
 #include "api/kinds/core/service_addresses.h"
 #include "kvstore/client/compare.h"

@@ -9,7 +9,7 @@
 
 #include "api/client/kubeconfig.h"
 #include "api/kinds/core/pod_security.h"
-#include "apiserver/admission/node_ports.h"
+#include "apiserver/registry/node_ports.h"
 #include "apiserver/admission/options.h"
 
 namespace apiserver {

@@ -6,7 +6,7 @@
 #include "api/proto/core_v1_config.pb.h"
 #include "api/status.h"
 #include "apiserver/admission/admission.h"
-#include "apiserver/custom/converter.h"
+#include "apiserver/registry/converter.h"
 
 namespace apiserver {
 

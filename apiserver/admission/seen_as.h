@@ -3,7 +3,7 @@
 // loop.
 
 #include "apiserver/admission/write.h"
-#include "apiserver/custom/converter.h"
+#include "apiserver/registry/converter.h"
 
 namespace apiserver {
 

@@ -6,7 +6,7 @@
 #include <vector>
 
 #include "apiserver/admission/admission_metrics.h"
-#include "apiserver/admission/webhook_calls.h"
+#include "apiserver/external/webhook_calls.h"
 #include "apiserver/admission/write.h"
 #include "base/loop.h"
 

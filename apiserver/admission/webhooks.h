@@ -10,7 +10,7 @@
 
 #include "apiserver/admission/review.h"
 #include "apiserver/admission/webhook.h"
-#include "apiserver/admission/webhook_calls.h"
+#include "apiserver/external/webhook_calls.h"
 #include "apiserver/cache/object_cache.h"
 
 namespace apiserver {

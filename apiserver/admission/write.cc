@@ -7,7 +7,7 @@
 #include "api/proto/core_v1_config.pb.h"
 #include "api/shared_spec.h"
 #include "apiserver/cache/object_cache.h"
-#include "apiserver/operations/reviews.h"
+#include "apiserver/auth/reviews.h"
 #include "api/kinds/kind_rules.h"
 #include "api/schema/cel/cost_budget.h"
 

@@ -4,8 +4,8 @@
 #include <string_view>
 
 #include "apiserver/audit/policy.pb.h"
-#include "apiserver/auth/user.h"
-#include "apiserver/http/request_info.h"
+#include "apiserver/request/user.h"
+#include "apiserver/request/request_info.h"
 
 namespace apiserver::audit {
 

@@ -10,9 +10,9 @@
 
 #include "api/codec/json.h"
 #include "api/object.h"
-#include "apiserver/auth/user.h"
+#include "apiserver/request/user.h"
 #include "apiserver/cache/object_cache.h"
-#include "apiserver/http/request_info.h"
+#include "apiserver/request/request_info.h"
 #include "base/coro.h"
 #include "net/http.h"
 

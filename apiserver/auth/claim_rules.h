@@ -5,7 +5,7 @@
 #include <map>
 #include <string>
 
-#include "apiserver/auth/user.h"
+#include "apiserver/request/user.h"
 #include "apiserver/config/config_file.h"
 #include "apiserver/config/files.pb.h"
 

@@ -7,7 +7,7 @@
 #include <string_view>
 #include <unordered_map>
 
-#include "apiserver/auth/user.h"
+#include "apiserver/request/user.h"
 #include "apiserver/cache/index.h"
 
 namespace apiserver {

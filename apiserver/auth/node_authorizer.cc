@@ -16,8 +16,8 @@
 #include "api/proto/storage_v1.pb.h"
 #include "api/references.h"
 #include "api/selector.h"
-#include "apiserver/http/verb.h"
-#include "apiserver/registry/policy.h"
+#include "apiserver/request/verb.h"
+#include "apiserver/auth/policy.h"
 
 namespace apiserver {
 

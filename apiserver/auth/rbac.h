@@ -7,7 +7,7 @@
 #include <vector>
 
 #include "apiserver/auth/grants.h"
-#include "apiserver/auth/user.h"
+#include "apiserver/request/user.h"
 #include "apiserver/cache/object_cache.h"
 
 namespace k8s::io::api::rbac::v1 {

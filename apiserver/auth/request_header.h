@@ -5,7 +5,7 @@
 #include <optional>
 
 #include "apiserver/auth/options.h"
-#include "apiserver/auth/user.h"
+#include "apiserver/request/user.h"
 #include "net/tls.h"
 
 namespace apiserver {

@@ -10,7 +10,7 @@
 #include <vector>
 
 #include "api/service_account.h"
-#include "apiserver/auth/user.h"
+#include "apiserver/request/user.h"
 #include "apiserver/defaults.h"
 #include "base/coro.h"
 #include "base/jws.h"

@@ -7,7 +7,7 @@
 #include <boost/algorithm/string.hpp>
 
 #include "api/codec/reader.h"
-#include "apiserver/auth/user.h"
+#include "apiserver/request/user.h"
 #include "base/log.h"
 #include "base/utf8.h"
 

@@ -9,7 +9,7 @@
 #include "api/codec/wire.h"
 #include "api/shared_spec.h"
 #include "api/util.h"
-#include "apiserver/cache/stored_object.h"
+#include "apiserver/encryption/stored_object.h"
 #include "base/log.h"
 #include "api/kinds/kind_rules.h"
 #include "api/schema/custom_json.h"

@@ -5,7 +5,7 @@
 
 #include "api/client/batch.h"
 #include "apiserver/cache/object_cache.h"
-#include "apiserver/cache/stored_object.h"
+#include "apiserver/encryption/stored_object.h"
 #include "apiserver/encryption/encrypting_store.h"
 #include "base/activity.h"
 #include "base/clock.h"

@@ -6,8 +6,8 @@
 
 #include "api/release.h"
 #include "api/status.h"
-#include "apiserver/cache/stored_object.h"
-#include "apiserver/flow/phase.h"
+#include "apiserver/encryption/stored_object.h"
+#include "apiserver/request/phase.h"
 #include "base/abandon.h"
 #include "base/activity.h"
 #include "base/clock.h"

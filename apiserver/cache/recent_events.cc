@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <unordered_map>
 
-#include "apiserver/cache/stored_object.h"
+#include "apiserver/encryption/stored_object.h"
 #include "base/check.h"
 #include "kvstore/mvcc/record.h"
 

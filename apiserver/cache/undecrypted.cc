@@ -5,7 +5,7 @@
 #include <algorithm>
 
 #include "apiserver/cache/object_cache.h"
-#include "apiserver/cache/stored_object.h"
+#include "apiserver/encryption/stored_object.h"
 #include "apiserver/encryption/encrypting_store.h"
 #include "base/clock.h"
 #include "base/conditions.h"

@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "apiserver/cache/stored_object.h"
+#include "apiserver/encryption/stored_object.h"
 #include "apiserver/encryption/transformer.h"
 #include "base/check.h"
 #include "base/clock.h"

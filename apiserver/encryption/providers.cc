@@ -4,7 +4,7 @@
 
 #include "api/schema/conversion/conversion.h"
 #include "api/scheme.h"
-#include "apiserver/cache/stored_object.h"
+#include "apiserver/encryption/stored_object.h"
 #include "apiserver/encryption/aes.h"
 #include "base/check.h"
 #include "base/clock.h"

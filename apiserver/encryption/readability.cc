@@ -1,6 +1,6 @@
 #include "apiserver/encryption/readability.h"
 
-#include "apiserver/cache/stored_object.h"
+#include "apiserver/encryption/stored_object.h"
 
 namespace apiserver::encryption {
 namespace {

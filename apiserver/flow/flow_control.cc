@@ -3,7 +3,7 @@
 #include <algorithm>
 
 #include "apiserver/flow/client_connection.h"
-#include "apiserver/flow/tenant.h"
+#include "apiserver/request/tenant.h"
 #include "apiserver/flow/ticket.h"
 #include "apiserver/http/context.h"
 #include "base/activity.h"

@@ -1,7 +1,7 @@
 #include "apiserver/flow/memory_guard.h"
 
 #include "api/kinds/kind_rules.h"
-#include "apiserver/flow/tenant.h"
+#include "apiserver/request/tenant.h"
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/metrics.h"

@@ -7,7 +7,7 @@
 
 #include "apiserver/flow/consumer.h"
 #include "apiserver/flow/memory_budget.h"
-#include "apiserver/http/request_info.h"
+#include "apiserver/request/request_info.h"
 
 namespace apiserver::flow {
 

@@ -5,7 +5,7 @@
 #include <algorithm>
 
 #include "apiserver/flow/priorities.h"
-#include "apiserver/flow/tenant.h"
+#include "apiserver/request/tenant.h"
 #include "apiserver/flow/ticket.h"
 #include "apiserver/http/context.h"
 #include "base/clock.h"

@@ -8,7 +8,7 @@
 #include "api/status.h"
 #include "apiserver/flow/client_connection.h"
 #include "apiserver/flow/flow_control.h"
-#include "apiserver/flow/tenant.h"
+#include "apiserver/request/tenant.h"
 #include "apiserver/http/context.h"
 #include "base/clock.h"
 #include "base/duration.h"

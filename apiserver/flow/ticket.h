@@ -8,7 +8,7 @@
 #include <string>
 
 #include "apiserver/flow/consumer.h"
-#include "apiserver/flow/phase.h"
+#include "apiserver/request/phase.h"
 #include "apiserver/flow/seats.h"
 #include "base/coro.h"
 

@@ -4,7 +4,7 @@
 
 #include <set>
 
-#include "apiserver/flow/phase.h"
+#include "apiserver/request/phase.h"
 #include "net/flush.h"
 
 namespace apiserver {

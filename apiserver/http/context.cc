@@ -13,7 +13,7 @@
 #include "api/release.h"
 #include "api/shared_spec.h"
 #include "api/status.h"
-#include "apiserver/flow/phase.h"
+#include "apiserver/request/phase.h"
 #include "apiserver/flow/ticket.h"
 #include "apiserver/http/answer.h"
 #include "apiserver/http/partial_metadata.h"

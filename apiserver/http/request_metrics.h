@@ -13,7 +13,7 @@
 #include <utility>
 
 #include "api/scheme.h"
-#include "apiserver/http/verb.h"
+#include "apiserver/request/verb.h"
 #include "base/clock.h"
 
 namespace base {

@@ -6,7 +6,7 @@
 #include <string_view>
 
 #include "api/scheme.h"
-#include "apiserver/http/request_info.h"
+#include "apiserver/request/request_info.h"
 
 namespace apiserver {
 

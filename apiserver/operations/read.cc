@@ -6,9 +6,9 @@
 
 #include "api/codec/bounded.h"
 #include "api/status.h"
-#include "apiserver/cache/stored_object.h"
-#include "apiserver/custom/converter.h"
-#include "apiserver/flow/phase.h"
+#include "apiserver/encryption/stored_object.h"
+#include "apiserver/registry/converter.h"
+#include "apiserver/request/phase.h"
 #include "apiserver/operations/components.h"
 #include "apiserver/operations/scan.h"
 #include "apiserver/operations/selection.h"

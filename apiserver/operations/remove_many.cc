@@ -1,7 +1,7 @@
 #include "apiserver/operations/remove_many.h"
 
 #include "api/status.h"
-#include "apiserver/flow/phase.h"
+#include "apiserver/request/phase.h"
 #include "api/client/batch.h"
 
 namespace apiserver {

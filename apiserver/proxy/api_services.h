@@ -10,7 +10,7 @@
 #include <string>
 #include <vector>
 
-#include "apiserver/auth/user.h"
+#include "apiserver/request/user.h"
 #include "apiserver/cache/index.h"
 #include "apiserver/proxy/availability.h"
 #include "apiserver/proxy/clients.h"

@@ -8,7 +8,7 @@
 #include "api/proto/core_v1_config.pb.h"
 #include "api/status.h"
 #include "api/util.h"
-#include "apiserver/cache/stored_object.h"
+#include "apiserver/encryption/stored_object.h"
 #include "base/ascii.h"
 #include "base/file.h"
 #include "base/pem.h"

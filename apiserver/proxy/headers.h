@@ -5,7 +5,7 @@
 #include <string>
 #include <string_view>
 
-#include "apiserver/auth/user.h"
+#include "apiserver/request/user.h"
 #include "net/http.h"
 
 namespace apiserver {

@@ -3,7 +3,7 @@
 #include <fmt/format.h>
 
 #include "apiserver/auth/request_header.h"
-#include "apiserver/flow/phase.h"
+#include "apiserver/request/phase.h"
 #include "apiserver/proxy/headers.h"
 #include "apiserver/proxy/links.h"
 #include "api/client/batch.h"

@@ -9,7 +9,7 @@
 #include <memory>
 
 #include "api/scheme.h"
-#include "apiserver/auth/user.h"
+#include "apiserver/request/user.h"
 #include "apiserver/registry/key_queues.h"
 #include "base/coro.h"
 #include "base/guarded.h"

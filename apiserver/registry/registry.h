@@ -13,7 +13,7 @@
 #include <vector>
 
 #include "api/object.h"
-#include "apiserver/auth/user.h"
+#include "apiserver/request/user.h"
 #include "apiserver/cache/object_cache.h"
 #include "apiserver/defaults.h"
 #include "apiserver/registry/key_queues.h"

@@ -6,7 +6,7 @@
 #include "api/status.h"
 #include "api/util.h"
 #include "apiserver/admission/admission.h"
-#include "apiserver/custom/converter.h"
+#include "apiserver/registry/converter.h"
 #include "apiserver/registry/attempts.h"
 #include "apiserver/registry/deletion.h"
 #include "apiserver/registry/draft.h"

@@ -8,7 +8,7 @@
 
 #include "api/status.h"
 #include "api/util.h"
-#include "apiserver/flow/phase.h"
+#include "apiserver/request/phase.h"
 #include "apiserver/registry/attempts.h"
 #include "apiserver/registry/key_queues.h"
 #include "apiserver/registry/registry.h"

@@ -6,7 +6,7 @@
 
 #include "api/codec/envelope.h"
 #include "api/schema/conversion/conversion.h"
-#include "apiserver/cache/stored_object.h"
+#include "apiserver/encryption/stored_object.h"
 #include "base/ascii.h"
 #include "base/file.h"
 #include "kvstore/backup/snapshot_file.h"
@@ -14,7 +14,7 @@
 #include "simulate/input/documents.h"
 #include "simulate/input/kustomization.h"
 #include "simulate/input/sources.h"
-#include "simulate/model/objects.h"
+#include "simulate/input/objects.h"
 
 namespace simulate {
 namespace {

@@ -1,7 +1,7 @@
 #pragma once
 // What a dump shows about Karpenter and Cluster Autoscaler. Pure.
 
-#include "simulate/input/scenario.h"
+#include "simulate/model/scenario.h"
 
 namespace simulate {
 

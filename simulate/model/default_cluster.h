@@ -4,7 +4,7 @@
 
 #include <vector>
 
-#include "simulate/input/scenario.h"
+#include "simulate/model/scenario.h"
 
 namespace simulate {
 

@@ -3,7 +3,7 @@
 
 #include "simulate/input/input.h"
 #include "simulate/model/custom_workloads.h"
-#include "simulate/model/objects.h"
+#include "simulate/input/objects.h"
 
 namespace simulate {
 

@@ -5,7 +5,7 @@
 #include "simulate/input/objectives.h"
 #include "simulate/model/dump.h"
 #include "simulate/model/mirror.h"
-#include "simulate/report/finding.h"
+#include "simulate/model/finding.h"
 
 namespace simulate {
 

@@ -6,7 +6,7 @@
 #include <list>
 #include <map>
 
-#include "simulate/model/objects.h"
+#include "simulate/input/objects.h"
 
 namespace apiserver {
 class CacheSet;

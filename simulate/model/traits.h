@@ -2,7 +2,7 @@
 // What a pod's spec shows about its application. These are heuristics: an objective overrides the
 // floor that they give, and they only ever withhold a cure. Pure.
 
-#include "simulate/model/objects.h"
+#include "simulate/input/objects.h"
 
 namespace simulate {
 

@@ -2,7 +2,7 @@
 // Assessment: the rules that decide whether what happened to a workload fails a run, is
 // inconclusive, or is only a note. docs/simulate.md lists them. Pure.
 
-#include "simulate/input/scenario.h"
+#include "simulate/model/scenario.h"
 #include "simulate/report/floors.h"
 
 namespace simulate {

@@ -6,7 +6,7 @@
 #include <string>
 #include <vector>
 
-#include "simulate/input/scenario.h"
+#include "simulate/model/scenario.h"
 #include "simulate/model/groups.h"
 #include "simulate/report/health.h"
 

@@ -8,7 +8,7 @@
 #include "controllers/pod_util.h"
 #include "simulate/model/nodes.h"
 #include "simulate/model/traits.h"
-#include "simulate/report/metrics.h"
+#include "simulate/model/metrics.h"
 
 namespace simulate {
 namespace {

@@ -4,7 +4,7 @@
 
 #include "base/clock.h"
 #include "controllers/pod_util.h"
-#include "simulate/report/metrics.h"
+#include "simulate/model/metrics.h"
 
 namespace simulate {
 

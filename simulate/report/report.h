@@ -6,7 +6,7 @@
 #include <string_view>
 
 #include "base/counted.h"
-#include "simulate/report/metrics.h"
+#include "simulate/model/metrics.h"
 
 namespace simulate {
 

@@ -6,7 +6,7 @@
 
 #include "api/codec/json.h"
 #include "simulate/input/input.h"
-#include "simulate/report/finding.h"
+#include "simulate/model/finding.h"
 #include "simulate/report/report.h"
 
 namespace simulate {

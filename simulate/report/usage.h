@@ -5,8 +5,8 @@
 #include <string>
 #include <vector>
 
-#include "simulate/model/objects.h"
-#include "simulate/report/metrics.h"
+#include "simulate/input/objects.h"
+#include "simulate/model/metrics.h"
 
 namespace simulate {
 

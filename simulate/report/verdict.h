@@ -5,8 +5,8 @@
 #include <string_view>
 #include <vector>
 
-#include "simulate/report/finding.h"
-#include "simulate/report/metrics.h"
+#include "simulate/model/finding.h"
+#include "simulate/model/metrics.h"
 
 namespace simulate {
 

@@ -2,7 +2,7 @@
 
 #include <sstream>
 
-#include "apiserver/cache/stored_object.h"
+#include "apiserver/encryption/stored_object.h"
 #include "apiserver/encryption/aes.h"
 #include "apiserver/encryption/encrypting_store.h"
 #include "apiserver/encryption/messages.pb.h"

@@ -4,7 +4,7 @@
 
 #include <deque>
 
-#include "apiserver/auth/waiter.h"
+#include "apiserver/request/waiter.h"
 #include "apiserver/flow/defaults.h"
 #include "apiserver/flow/fair_queue.h"
 #include "apiserver/flow/fan_out.h"

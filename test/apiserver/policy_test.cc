@@ -1,6 +1,6 @@
 // The roles that come with the server, and those of a cluster that the first release began.
 
-#include "apiserver/registry/policy.h"
+#include "apiserver/auth/policy.h"
 
 #include <gtest/gtest.h>
 

@@ -6,13 +6,13 @@
 #include "api/codec/yaml.h"
 #include "api/status.h"
 #include "apiserver/proxy/availability.h"
-#include "apiserver/proxy/connection.h"
+#include "apiserver/handlers/connection.h"
 #include "apiserver/proxy/front_proxy.h"
 #include "apiserver/proxy/headers.h"
 #include "apiserver/proxy/kubelets.h"
 #include "apiserver/proxy/links.h"
-#include "apiserver/proxy/pod_streams.h"
-#include "apiserver/proxy/resource_proxy.h"
+#include "apiserver/handlers/pod_streams.h"
+#include "apiserver/handlers/resource_proxy.h"
 
 namespace apiserver {
 namespace {

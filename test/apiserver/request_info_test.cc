@@ -1,4 +1,4 @@
-#include "apiserver/http/request_info.h"
+#include "apiserver/request/request_info.h"
 
 #include <gtest/gtest.h>
 

@@ -2,7 +2,7 @@
 
 #include <fmt/format.h>
 
-#include "apiserver/admission/node_ports.h"
+#include "apiserver/registry/node_ports.h"
 #include "test/apiserver/registry_fixture.h"
 
 namespace apiserver {

@@ -5,7 +5,7 @@
 #include <set>
 
 #include "apiserver/admission/admission.h"
-#include "apiserver/admission/service_address.h"
+#include "apiserver/external/service_address.h"
 #include "test/apiserver/registry_fixture.h"
 
 namespace apiserver {

@@ -1,4 +1,4 @@
-#include "apiserver/cache/stored_object.h"
+#include "apiserver/encryption/stored_object.h"
 
 #include <gtest/gtest.h>
 

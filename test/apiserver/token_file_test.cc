@@ -3,7 +3,7 @@
 #include <fmt/ranges.h>
 #include <gtest/gtest.h>
 
-#include "apiserver/auth/user.h"
+#include "apiserver/request/user.h"
 
 namespace apiserver {
 namespace {

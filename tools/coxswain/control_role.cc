@@ -8,7 +8,7 @@
 #include <vector>
 
 #include "api/codec/yaml_file.h"
-#include "apiserver/admission/node_ports.h"
+#include "apiserver/registry/node_ports.h"
 #include "apiserver/config/config_file.h"
 #include "base/blocking.h"
 #include "base/candidate.h"

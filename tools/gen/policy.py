@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Writes apiserver/registry/policy.inc, the rules of the roles that come with the server, from api/facts/kube-policy.tsv.
+"""Writes apiserver/auth/policy.inc, the rules of the roles that come with the server, from api/facts/kube-policy.tsv.
 
 There, `read` and `write` stand for the verbs that do so, `core` for the group without a name, and `+edit` behind a role's
 name for the label by which the role `edit` collects it."""
@@ -19,7 +19,7 @@ def main():
         verbs = " ".join(sorted({v for word in r["verbs"].split() for v in VERBS.get(word, [word])}))
         cells = (f'"{cell}"' for cell in (role, collector, verbs, r["groups"], r["resources"], r["names"]))
         out.append("{" + ", ".join((*cells, release_range(role, releases))) + "},")
-    (ROOT / "apiserver/registry/policy.inc").write_text("\n".join(out) + "\n// clang-format on\n")
+    (ROOT / "apiserver/auth/policy.inc").write_text("\n".join(out) + "\n// clang-format on\n")
 
 
 if __name__ == "__main__":

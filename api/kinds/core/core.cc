@@ -16,7 +16,7 @@
 #include "api/kinds/core/pod_spec.h"
 #include "api/kinds/core/pod_warnings.h"
 #include "api/kinds/groups.h"
-#include "api/kinds/workloads.h"
+#include "api/kinds/core/workloads.h"
 
 namespace kinds {
 
