@@ -12,6 +12,7 @@
 #include "api/status.h"
 #include "api/util.h"
 #include "apiserver/admission/admission.h"
+#include "apiserver/auth/request_header.h"
 #include "apiserver/proxy/local_api_services.h"
 #include "apiserver/flow/defaults.h"
 #include "apiserver/proxy/front_proxy.h"

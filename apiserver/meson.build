@@ -40,7 +40,7 @@ sources += files(
   'worker.cc', 'auth/authentication_config.cc', 'auth/authorization_config.cc', 'auth/claim_rules.cc', 'auth/external_tokens.cc',
   'auth/issuer_keys.cc', 'auth/request_header.cc', 'auth/webhook_authorizer.cc', 'config/config_file.cc', 'external/webhook_client.cc',
   'request/waiter.cc', 'external/egress.cc', 'registry/identity_lease.cc', 'proxy/local_api_services.cc', 'admission/toleration_restriction.cc', 'admission/node_selector.cc',
-  'config/reload_metrics.cc', 'admission/static_manifests.cc', 'auth/external_signer.cc', 'tracing/tracer.cc',
+  'config/reload_metrics.cc', 'config/server_id.cc', 'external/match_conditions.cc', 'admission/static_manifests.cc', 'auth/external_signer.cc', 'tracing/tracer.cc',
   'admission/published_ports.cc', 'http/pod_network.cc')
 apiserver_lib = static_library('apiserver', joined ? run_command(join, sources, check: true).stdout().strip().split('\n') : sources,
   audit_policy[1], config_files[1], encryption_messages[1], signer_messages[1], otlp_messages[1],

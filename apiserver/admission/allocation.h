@@ -5,6 +5,7 @@
 #include <string>
 
 #include "apiserver/admission/admission.h"
+#include "apiserver/registry/node_ports.h"
 
 namespace k8s::io::api::core::v1 {
 class Service;
@@ -12,8 +13,6 @@ class Service;
 
 namespace apiserver {
 
-// Followed by the port; the value is the Service's "namespace/name".
-inline constexpr std::string_view kNodePortPrefix = "/registry/ranges/servicenodeports/";
 // The label, and its value, of the IPAddress objects of cluster IPs.
 inline constexpr const char* kIpManagedBy = "ipaddress.kubernetes.io/managed-by";
 inline constexpr const char* kIpAllocator = "ipallocator.k8s.io";

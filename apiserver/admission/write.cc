@@ -1,7 +1,5 @@
 #include "apiserver/admission/write.h"
 
-#include <fmt/format.h>
-
 #include <algorithm>
 
 #include "api/proto/core_v1_config.pb.h"
@@ -9,7 +7,6 @@
 #include "apiserver/cache/object_cache.h"
 #include "apiserver/auth/reviews.h"
 #include "api/kinds/kind_rules.h"
-#include "api/schema/cel/cost_budget.h"
 
 namespace apiserver {
 
@@ -113,21 +110,6 @@ base::Result<const api::ResourceInfo*> WriteFilter::selects(const AdmittedWrite&
     if (!labelled) return nullptr;
     if (!namespaces->empty() && !in_namespaces(*namespaces, write, caches)) return nullptr;
     return wanted;
-}
-
-base::Result<bool> are_met(const std::vector<MatchCondition>& conditions,
-                           std::span<const api::cel::Value> values, api::cel::CostBudget* cost) {
-    std::optional<base::Error> broken;
-    for (const auto& condition : conditions) {
-        const auto value = cost->run(condition.program, values);
-        if (cost->exceeded()) return base::internal_error(api::cel::CostBudget::kExceeded);
-        if (value.is_true()) continue;
-        if (!value.is_error()) return false;
-        broken = base::internal_error(fmt::format("match condition \"{}\" cannot be evaluated: {}",
-                                                  condition.name, value.error_message()));
-    }
-    if (broken) return *broken;
-    return true;
 }
 
 }  // namespace apiserver

@@ -334,4 +334,25 @@ std::string denial_message(const User& user, const AccessRequest& r) {
                        r.verb, resource, r.api_group, where);
 }
 
+AccessRequest access_request(const RequestInfo& info) {
+    AccessRequest out;
+    out.verb = info.verb_name;
+    out.is_resource = info.is_resource;
+    out.api_group = info.api_group;
+    out.resource = info.resource;
+    out.subresource = info.subresource;
+    out.name = info.name;
+    out.namespace_name = info.namespace_;
+    out.path = info.path;
+    out.api_version = info.api_version;
+    // Other requests ignore selectors, so they must not look narrower to an authorizer.
+    const bool selects =
+        info.verb == Verb::kList || info.verb == Verb::kWatch || info.verb == Verb::kDeleteCollection;
+    if (selects && !has_watch_prefix(info)) {
+        out.field_selector = info.param("fieldSelector");
+        out.label_selector = info.param("labelSelector");
+    }
+    return out;
+}
+
 }  // namespace apiserver

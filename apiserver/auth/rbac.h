@@ -9,6 +9,7 @@
 #include "apiserver/auth/grants.h"
 #include "apiserver/request/user.h"
 #include "apiserver/cache/object_cache.h"
+#include "apiserver/request/request_info.h"
 
 namespace k8s::io::api::rbac::v1 {
 class PolicyRule;
@@ -88,5 +89,8 @@ class RbacAuthorizer {
 // `User "x" cannot list resource "pods" in API group "" in the namespace "default"`: why a 403 is
 // one.
 std::string denial_message(const User& user, const AccessRequest& request);
+
+// What the request asks for, as the authorizer wants to know it.
+AccessRequest access_request(const RequestInfo& info);
 
 }  // namespace apiserver

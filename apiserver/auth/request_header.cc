@@ -3,8 +3,10 @@
 #include <algorithm>
 #include <boost/algorithm/string/predicate.hpp>
 
-#include "apiserver/proxy/front_proxy.h"
+#include "base/ascii.h"
 #include "base/file.h"
+#include "base/pem.h"
+#include "net/pki.h"
 #include "net/tls_session.h"
 
 namespace apiserver {
@@ -81,6 +83,19 @@ bool is_identity_header(const FrontProxyOptions& options, std::string_view name)
            lists_header(options.uid_headers, name) || lists_header(options.group_headers, name) ||
            std::ranges::any_of(options.extra_prefixes,
                                [&](const auto& one) { return boost::istarts_with(name, one); });
+}
+
+std::string unexpired_certificates(std::string_view all,
+                                   std::chrono::system_clock::time_point now) {
+    std::string out;
+    for (const base::PemBlock& block : base::pem_blocks(all)) {
+        const std::string_view one = base::trim(block.text, " \t\r\n");
+        const auto info = net::parse_certificate(one);
+        if (block.type == "CERTIFICATE" && info && info->not_after >= now &&
+            out.find(one) == out.npos)
+            out.append(one).append("\n");
+    }
+    return out;
 }
 
 }  // namespace apiserver

@@ -2,6 +2,7 @@
 // Authentication by a proxy in front of the API server, which presents its own certificate and
 // names the user in request headers.
 
+#include <chrono>
 #include <optional>
 
 #include "apiserver/auth/options.h"
@@ -23,5 +24,8 @@ bool is_identity_header(const FrontProxyOptions& options, std::string_view name)
 
 // Adds each header that starts with `prefix` to the user's extra fields.
 void add_extra_headers(const net::Headers& headers, std::string_view prefix, User* user);
+
+// The certificates of a PEM bundle that have not expired, each once.
+std::string unexpired_certificates(std::string_view all, std::chrono::system_clock::time_point now);
 
 }  // namespace apiserver

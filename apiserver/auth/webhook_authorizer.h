@@ -5,7 +5,7 @@
 #include <string>
 #include <vector>
 
-#include "apiserver/admission/write.h"
+#include "apiserver/external/match_conditions.h"
 #include "apiserver/auth/rbac.h"
 #include "apiserver/external/webhook_client.h"
 #include "base/shared_cache.h"

@@ -2,7 +2,7 @@
 
 #include <map>
 
-#include "apiserver/registry/identity_lease.h"
+#include "apiserver/config/server_id.h"
 #include "base/bytes.h"
 #include "base/clock.h"
 #include "base/guarded.h"

@@ -7,7 +7,7 @@
 #include "api/conditions.h"
 #include "api/status.h"
 #include "api/util.h"
-#include "apiserver/admission/admission.h"
+#include "apiserver/registry/admission.h"
 #include "apiserver/registry/registry.h"
 #include "base/clock.h"
 #include "base/log.h"

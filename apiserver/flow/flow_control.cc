@@ -5,7 +5,7 @@
 #include "apiserver/flow/client_connection.h"
 #include "apiserver/request/tenant.h"
 #include "apiserver/flow/ticket.h"
-#include "apiserver/http/context.h"
+#include "apiserver/request/context.h"
 #include "base/activity.h"
 #include "base/clock.h"
 #include "base/log.h"

@@ -7,7 +7,7 @@
 #include "apiserver/flow/priorities.h"
 #include "apiserver/request/tenant.h"
 #include "apiserver/flow/ticket.h"
-#include "apiserver/http/context.h"
+#include "apiserver/request/context.h"
 #include "base/clock.h"
 #include "base/log.h"
 

@@ -9,7 +9,7 @@
 #include "apiserver/flow/client_connection.h"
 #include "apiserver/flow/flow_control.h"
 #include "apiserver/request/tenant.h"
-#include "apiserver/http/context.h"
+#include "apiserver/request/context.h"
 #include "base/clock.h"
 #include "base/duration.h"
 

@@ -36,8 +36,6 @@ base::Task<void> handle_review(Worker& server, std::shared_ptr<RequestContext> c
 // The body of a write, once its options are known to be right. YAML comes as JSON.
 base::Task<std::string> read_write(std::shared_ptr<RequestContext> context);
 
-// What the request asks for, as the authorizer wants to know it.
-AccessRequest access_request(const RequestInfo& info);
 // Who may change what is there may not always make what is not: Forbidden.
 base::Task<void> authorize_creation(const Worker& server, const RequestContext& context);
 

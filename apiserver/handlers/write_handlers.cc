@@ -213,27 +213,6 @@ base::Task<void> handle_create(Worker& server, std::shared_ptr<RequestContext> c
     co_return base::Status();
 }
 
-AccessRequest access_request(const RequestInfo& info) {
-    AccessRequest out;
-    out.verb = info.verb_name;
-    out.is_resource = info.is_resource;
-    out.api_group = info.api_group;
-    out.resource = info.resource;
-    out.subresource = info.subresource;
-    out.name = info.name;
-    out.namespace_name = info.namespace_;
-    out.path = info.path;
-    out.api_version = info.api_version;
-    // Other requests ignore selectors, so they must not look narrower to an authorizer.
-    const bool selects =
-        info.verb == Verb::kList || info.verb == Verb::kWatch || info.verb == Verb::kDeleteCollection;
-    if (selects && !has_watch_prefix(info)) {
-        out.field_selector = info.param("fieldSelector");
-        out.label_selector = info.param("labelSelector");
-    }
-    return out;
-}
-
 base::Task<void> authorize_creation(const Worker& server, const RequestContext& context) {
     AccessRequest request = access_request(context.info);
     request.verb = "create";

@@ -13,11 +13,6 @@ namespace apiserver {
 
 namespace {
 
-std::string version_path(const RequestInfo& info) {
-    return info.api_group.empty() ? "api/" + info.api_version
-                                  : "apis/" + info.api_group + "/" + info.api_version;
-}
-
 // What follows the version in the canonical URL. `name` is "" for a collection.
 std::string resource_path(const api::ResourceInfo& resource, const RequestInfo& info,
                           const std::string& name) {
@@ -47,10 +42,6 @@ bool takes(const api::ResourceInfo& resource, const RequestInfo& info, bool has_
 }
 
 }  // namespace
-
-bool has_watch_prefix(const RequestInfo& info) {
-    return info.verb == Verb::kWatch && info.path.starts_with("/" + version_path(info) + "/watch/");
-}
 
 base::Status check_route(const api::ResourceInfo& resource, const RequestInfo& info,
                          std::string_view method) {

@@ -10,9 +10,6 @@
 
 namespace apiserver {
 
-// True for the deprecated form /api/v1/watch/….
-bool has_watch_prefix(const RequestInfo& info);
-
 // NotFound if `resource` has no such URL, MethodNotAllowed if the URL does not take the method,
 // BadRequest for a name that cannot be part of a storage key.
 base::Status check_route(const api::ResourceInfo& resource, const RequestInfo& info,

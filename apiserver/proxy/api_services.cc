@@ -14,7 +14,7 @@
 #include "apiserver/auth/authorizer.h"
 #include "apiserver/custom/definitions.h"
 #include "apiserver/proxy/local_api_services.h"
-#include "apiserver/handlers/handlers.h"
+#include "apiserver/http/context.h"
 #include "apiserver/proxy/headers.h"
 #include "apiserver/proxy/pass_on.h"
 #include "base/metrics.h"

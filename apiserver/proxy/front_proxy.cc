@@ -8,10 +8,9 @@
 #include "api/proto/core_v1_config.pb.h"
 #include "api/status.h"
 #include "api/util.h"
+#include "apiserver/auth/request_header.h"
 #include "apiserver/encryption/stored_object.h"
-#include "base/ascii.h"
 #include "base/file.h"
-#include "base/pem.h"
 #include "kvstore/client/compare.h"
 
 namespace apiserver {
@@ -110,17 +109,6 @@ base::Task<FrontProxyAuthority> read_or_make(kvstore::Client* store) {
 }
 
 }  // namespace
-
-std::string unexpired_certificates(std::string_view all,
-                                   std::chrono::system_clock::time_point now) {
-    std::string out;
-    for (const base::PemBlock& block : base::pem_blocks(all))
-        if (const std::string_view one = base::trim(block.text, " \t\r\n");
-            block.type == "CERTIFICATE" && !ends_within(one, std::chrono::hours(0), now) &&
-            out.find(one) == out.npos)
-            out.append(one).append("\n");
-    return out;
-}
 
 std::string FrontProxyAuthority::to_json() const {
     return json::serialize(

@@ -14,9 +14,6 @@
 
 namespace apiserver {
 
-// The certificates of a PEM bundle that have not expired, each once.
-std::string unexpired_certificates(std::string_view all, std::chrono::system_clock::time_point now);
-
 class FrontProxy {
   public:
     FrontProxy(Registry& registry, FrontProxyOptions options)

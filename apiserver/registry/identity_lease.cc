@@ -6,10 +6,10 @@
 #include "api/proto/coordination_v1.pb.h"
 #include "api/status.h"
 #include "api/util.h"
+#include "apiserver/config/server_id.h"
 #include "apiserver/registry/registry.h"
 #include "base/log.h"
 #include "base/random.h"
-#include "base/sha256.h"
 
 namespace apiserver {
 namespace {
@@ -20,25 +20,10 @@ constexpr const char* kIdentityLabel = "apiserver.kubernetes.io/identity";
 constexpr const char* kComponent = "kube-apiserver";
 constexpr int kLeaseSeconds = 3600;
 
-// Upstream's name, so that a migrated host keeps its Lease: 128 bits of a hash, in base 32.
-std::string lease_name(const std::string& host) {
-    const auto sized = [](const std::string& text) {
-        return std::string{0, static_cast<char>(text.size())} + text;
-    };
-    const std::string hash = base::sha256(sized(host) + sized(kComponent)).substr(0, 16) + '\0';
-    const auto byte = [&](std::size_t i) { return static_cast<unsigned char>(hash[i]); };
-    std::string out = "apiserver-";
-    for (std::size_t bit = 0; bit < 128; bit += 5) {
-        const int window = byte(bit / 8) << 8 | byte((bit / 8) + 1);
-        out += "abcdefghijklmnopqrstuvwxyz234567"[window >> (11 - (bit % 8)) & 31];
-    }
-    return out;
-}
-
 Lease make_lease(const std::string& host) {
     Lease out;
     auto* m = out.mutable_metadata();
-    m->set_name(lease_name(host));
+    m->set_name(api_server_id());
     m->set_namespace_("kube-system");
     (*m->mutable_labels())[kIdentityLabel] = kComponent;
     if (api::bad_label_value(host).empty()) (*m->mutable_labels())["kubernetes.io/hostname"] = host;
@@ -83,10 +68,6 @@ base::Awaitable<void> delete_expired(Registry* registry, std::int64_t now) {
 }
 
 }  // namespace
-
-std::string api_server_id() {
-    return lease_name(boost::asio::ip::host_name());
-}
 
 base::Awaitable<void> keep_identity_lease(Registry* registry, const base::TaskGroup* tasks) {
     constexpr base::Millis kRetry{1000};

@@ -8,9 +8,6 @@ namespace apiserver {
 
 class Registry;
 
-// The name of this host's Lease. Any thread.
-std::string api_server_id();
-
 // Renews this host's Lease, and deletes those that have expired, until `tasks` stops.
 base::Awaitable<void> keep_identity_lease(Registry* registry, const base::TaskGroup* tasks);
 

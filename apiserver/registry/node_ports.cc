@@ -4,7 +4,6 @@
 
 #include "api/codec/envelope.h"
 #include "api/proto/core_v1_other.pb.h"
-#include "apiserver/admission/allocation.h"
 #include "apiserver/registry/attempts.h"
 #include "apiserver/registry/master_endpoints.h"
 #include "kvstore/client/compare.h"

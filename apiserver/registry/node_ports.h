@@ -19,6 +19,8 @@ struct PortRange {
     bool contains(int port) const { return port >= first && port <= last; }
 };
 
+// Followed by the port; the value is the Service's "namespace/name".
+inline constexpr std::string_view kNodePortPrefix = "/registry/ranges/servicenodeports/";
 inline constexpr const char* kBitmapKey = "/registry/ranges/servicenodeports";
 
 enum class BitmapClaim {

@@ -1,8 +1,7 @@
 #include "apiserver/registry/registry.h"
 
 #include "api/status.h"
-#include "apiserver/admission/admission.h"
-#include "apiserver/admission/allocation.h"
+#include "apiserver/registry/admission.h"
 #include "apiserver/registry/node_ports.h"
 #include "apiserver/auth/authorizer.h"
 #include "apiserver/encryption/stored_object.h"

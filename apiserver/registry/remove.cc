@@ -5,7 +5,7 @@
 #include "api/codec/json.h"
 #include "api/status.h"
 #include "api/util.h"
-#include "apiserver/admission/admission.h"
+#include "apiserver/registry/admission.h"
 #include "apiserver/registry/converter.h"
 #include "apiserver/registry/attempts.h"
 #include "apiserver/registry/deletion.h"

@@ -12,7 +12,7 @@
 #include "api/shared_spec.h"
 #include "api/status.h"
 #include "api/util.h"
-#include "apiserver/admission/admission.h"
+#include "apiserver/registry/admission.h"
 #include "apiserver/registry/node_ports.h"
 #include "apiserver/encryption/stored_object.h"
 #include "apiserver/registry/converter.h"

@@ -115,4 +115,13 @@ base::Result<RequestInfo> parse_request(std::string_view method, std::string_vie
     return info;
 }
 
+std::string version_path(const RequestInfo& info) {
+    return info.api_group.empty() ? "api/" + info.api_version
+                                  : "apis/" + info.api_group + "/" + info.api_version;
+}
+
+bool has_watch_prefix(const RequestInfo& info) {
+    return info.verb == Verb::kWatch && info.path.starts_with("/" + version_path(info) + "/watch/");
+}
+
 }  // namespace apiserver

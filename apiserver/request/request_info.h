@@ -47,4 +47,9 @@ bool is_health_check(const RequestInfo& info);
 // `target` is the raw request target. InvalidArgument for a path with a broken escape.
 base::Result<RequestInfo> parse_request(std::string_view method, std::string_view target);
 
+// Such as "apis/apps/v1".
+std::string version_path(const RequestInfo& info);
+// True for the deprecated form /api/v1/watch/….
+bool has_watch_prefix(const RequestInfo& info);
+
 }  // namespace apiserver

@@ -1,5 +1,8 @@
 #!/usr/bin/env python3
 """House rules that a machine can check: who may include whom, what may stand where. Prints TAP; exit code 1 on a fault."""
+import collections
+import functools
+import graphlib
 import pathlib
 import re
 import sys
@@ -47,12 +50,20 @@ BANNED_IN_SIMULATED = re.compile(r"[cC]lock::now\b|\b(?:steady|system|deadline)_
                                  r"|random_device|random_generator|BitGen|getrandom|RAND_\w*bytes|\bs?rand\(|std::(?:j?thread|this_thread|async)\b")
 INCLUDE = re.compile(r'^#include "([^"]+)"', re.M)
 
-faults = {"arrows": [], "pure parts": [], "virtual time": [], "pragma once": [], "size": []}
+uses = collections.defaultdict(set)
+faults = {"arrows": [], "layers": [], "pure parts": [], "virtual time": [], "pragma once": [], "size": []}
 
 
 def room_of(path):
     top, inner = path.split("/")[:2]
     return f"{top}/{inner}" if top != "hosts" and f"{top}/{inner}" in ALLOWED else top
+
+
+@functools.cache
+def layer_of(path):
+    """Its folder. Files beside folders may be above or below those, so each is a layer of its own."""
+    folder = pathlib.PurePath(path).parent
+    return path if any((ROOT / folder).glob("*/*.cc")) else f"{folder}/"
 
 
 def host_layer(path):
@@ -70,6 +81,7 @@ for file in sorted({file for room in ALLOWED for file in (ROOT / room).rglob("*"
             faults["arrows"].append(f'{name}: #include "{include}" does not name its room')
             continue
         target = room_of(include)
+        uses[layer_of(name)] |= {layer_of(include)} - {layer_of(name)}
         for folder, users in USERS.items():
             if include.startswith(folder) and not name.startswith((folder, *users)):
                 faults["arrows"].append(f"{name} includes {include}, which is private to {' and '.join(users) or folder}")
@@ -100,6 +112,11 @@ for file in sorted({file for room in ALLOWED for file in (ROOT / room).rglob("*"
         faults["pragma once"].append(name)
     if text.count("\n") > 800:
         faults["size"].append(f"{name} has {text.count(chr(10))} lines: does it have one reason to change?")
+
+try:
+    graphlib.TopologicalSorter(uses).prepare()
+except graphlib.CycleError as error:
+    faults["layers"].append("these include each other: " + " <- ".join(error.args[1]))
 
 print(f"1..{len(faults)}")
 bad = False
