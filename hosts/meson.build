@@ -27,6 +27,7 @@ subdir('engine')
 subdir('local')
 subdir('operations')
 subdir('migration')
+subdir('setup')
 host_commands_lib = static_library('host_commands', joined ? run_command(join, sources, check: true).stdout().strip().split('\n') : sources,
   override_options: small, dependencies: [hosts_dep, private])
 host_commands_dep = declare_dependency(link_with: host_commands_lib, dependencies: hosts_dep)
