@@ -12,7 +12,7 @@ base_lib = static_library('base', joined ? run_command(join, sources, check: tru
   # Apart, because each new condition changes it.
   'conditions.cc',
   # Only the programs use these.
-  'huge_pages.cc', 'overload.cc',
+  'huge_pages.cc', 'overload.cc', 'text_file.cc',
   is_static ? 'fmt_impl.cc' : [],
   include_directories: inc_root,
   override_options: hot, dependencies: [dep_absl_time, dep_boost, dep_openssl, dep_spdlog, dep_fmt, dep_threads])

@@ -10,7 +10,7 @@
 
 #include "base/ascii.h"
 #include "base/bytes.h"
-#include "base/file.h"
+#include "base/text_file.h"
 #include "base/sha256.h"
 
 namespace tools {
@@ -41,14 +41,14 @@ base::Result<S3Credentials> read_s3_credentials(const std::string& file) {
         return base::invalid_argument(
             "set --snapshot-s3-credentials-file, or AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY");
     }
-    const auto text = base::read_file(file);
+    const auto text = base::read_text(file);
     if (!text) return text.error().with_context("--snapshot-s3-credentials-file");
     if (text->find('\0') != text->npos) return base::invalid_argument(file + " is not UTF-8 text");
     const std::string profile = "[" + environment_value("AWS_PROFILE", "default") + "]";
     std::map<std::string, std::string> values;
     // A key that was copied from a web page may have a no-break space beside it.
     std::istringstream lines(
-        absl::StrReplaceAll(*text, {{"\uFEFF", ""}, {"\u00A0", " "}, {"\r", "\n"}}));
+        absl::StrReplaceAll(*text, {{"\u00A0", " "}, {"\r", "\n"}}));
     bool is_in_profile = false;
     for (std::string line; std::getline(lines, line);) {
         boost::trim(line);

@@ -6,6 +6,7 @@
 
 #include "api/codec/quote.h"
 #include "api/codec/yaml_file.h"
+#include "base/text_file.h"
 
 namespace tools {
 
@@ -33,7 +34,6 @@ std::string_view without_comment(std::string_view line) {
 // Removes what libyaml rejects and a host directory may hold: comments that are not UTF-8, and tabs
 // on empty lines, around a list's dash or before its closing bracket. Line numbers are preserved.
 std::string tolerated(std::string_view text) {
-    if (text.starts_with("\xEF\xBB\xBF")) text.remove_prefix(3);
     std::string out;
     while (!text.empty()) {
         const std::string_view whole = text.substr(0, text.find_first_of("\r\n"));
@@ -97,9 +97,8 @@ std::string Settings::text(std::string_view key, std::string_view fallback) cons
 base::Result<Settings> parse_settings(std::string_view text, std::string_view source) {
     // Valid YAML is never edited: a # inside a multi-line scalar is not a comment.
     auto settings = parse_strictly(text, source);
-    const bool is_utf16 = text.find('\0') != text.npos;
-    if (settings || is_utf16) return settings;
-    return parse_strictly(tolerated(text), source);
+    if (settings) return settings;
+    return parse_strictly(tolerated(base::to_utf8(std::string(text))), source);
 }
 
 base::Status check_storable_path(std::string_view flag, std::string_view path) {

@@ -9,8 +9,6 @@
 
 namespace simulate {
 
-// Converts UTF-16 that has a byte order mark, and removes the mark.
-std::string to_utf8(std::string text);
 
 // Replaces the container logs of `kubectl cluster-info dump` with blanks, which keeps the line
 // numbers. False if the text ends in a log.

@@ -10,6 +10,7 @@
 #include "base/ascii.h"
 #include "base/file.h"
 #include "kvstore/backup/snapshot_file.h"
+#include "base/text_file.h"
 #include "simulate/input/archive.h"
 #include "simulate/input/documents.h"
 #include "simulate/input/kustomization.h"
@@ -155,7 +156,7 @@ base::Status read_text(const std::string& file, std::string text, bool is_member
             "kustomize");
     static const RE2 kObject(R"re((?m)^(- )?(apiVersion|kind):|"(apiVersion|resourceVersion)":)re",
                              RE2::Latin1);
-    text = to_utf8(std::move(text));
+    text = base::to_utf8(std::move(text));
     if (!blank_out_logs(&text))
         input->caveats.doubt(Doubt::kNamespaces, file + " ends in a container's log");
     if (file.find("cluster-scoped-resources/") != std::string::npos)

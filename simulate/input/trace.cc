@@ -13,7 +13,7 @@
 
 #include "api/quantity.h"
 #include "base/counted.h"
-#include "base/file.h"
+#include "base/text_file.h"
 #include "simulate/hollow/hollow_pods.h"
 #include "simulate/input/documents.h"
 #include "simulate/input/field.h"
@@ -223,8 +223,7 @@ base::Status check_trace_column(const std::string& name, const std::string& unit
 
 base::Result<std::vector<Arrival>> read_trace(const std::string& file,
                                               const TraceColumns& columns) {
-    TRY(std::string text, base::read_file(file));
-    text = to_utf8(std::move(text));
+    TRY(std::string text, base::read_text(file));
     RE2::GlobalReplace(&text, "\r+\n|\r", "\n");
     std::istringstream in(text);
     std::vector<Arrival> out;

@@ -16,6 +16,7 @@
 #include "base/cgroup.h"
 #include "base/duration.h"
 #include "base/file.h"
+#include "base/text_file.h"
 #include "base/log.h"
 #include "hosts/agent/node_agent.h"
 #include "hosts/keys/join_service.h"
@@ -148,7 +149,7 @@ base::Result<apiserver::ApiServerOptions> server_options(const Config& config) {
     options.advertise_address =
         config.api.advertise_address.empty() ? listen.host : config.api.advertise_address;
     if (!config.api.token_file.empty()) {
-        TRY(options.tokens_csv, base::read_file(config.api.token_file));
+        TRY(options.tokens_csv, base::read_text(config.api.token_file));
         // Here, where the error can name the file.
         if (auto valid = apiserver::Authenticator().load_tokens(options.tokens_csv); !valid)
             return valid.error().with_context(config.api.token_file);
