@@ -11,12 +11,9 @@ sources = files(
   'codec/text.cc', 'codec/types.cc', 'codec/value.cc', 'codec/wire.cc', 'codec/yaml.cc', 'codec/yaml_file.cc', 'codec/yaml_text.cc', 'patch/json_patch.cc', 'patch/scope.cc', 'patch/strategic.cc',
   'codec/projection.cc', 'codec/raw_json.cc', 'codec/scan.cc', 'beta_json.cc', 'url.cc')
 api_lib = static_library('api', joined ? run_command(join, sources, check: true).stdout().strip().split('\n') : sources,
+  # Apart, because only this may call the library's comparison.
   'codec/json_equal.cc',
   cpp_pch: 'pch/objects_pch.h', cpp_args: untraced,
   dependencies: [base_dep, api_proto_dep, dep_json, dep_libyaml])
-json_equal_args = []
-foreach type : ['5value', '5array', '6object']
-  json_equal_args += '-Wl,--wrap=_ZNK5boost4json' + type + '5equalERKS1_'
-endforeach
-api_dep = declare_dependency(link_with: api_lib, link_args: json_equal_args,
+api_dep = declare_dependency(link_with: api_lib,
   dependencies: [base_dep, api_proto_dep, dep_json, dep_libyaml])

@@ -7,8 +7,8 @@
 #include <string>
 #include <vector>
 
-#include "apiserver/request/waiter.h"
 #include "apiserver/options.h"
+#include "apiserver/request/waiter.h"
 #include "base/fair_limit.h"
 #include "base/shared_cache.h"
 

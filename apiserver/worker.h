@@ -9,7 +9,6 @@
 #include <vector>
 
 #include "apiserver/auth/authorizer.h"
-#include "apiserver/request/waiter.h"
 #include "apiserver/custom/definitions.h"
 #include "apiserver/discovery/documents.h"
 #include "apiserver/http/context.h"
@@ -19,6 +18,7 @@
 #include "apiserver/options.h"
 #include "apiserver/proxy/clients.h"
 #include "apiserver/registry/registry.h"
+#include "apiserver/request/waiter.h"
 
 namespace apiserver {
 

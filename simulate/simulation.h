@@ -2,10 +2,10 @@
 // Simulation: one cluster, from its warm-up to the report of one run. A thread has at most one.
 // After the warm-up, the process may fork to run several scenarios from the same state.
 
-#include "simulate/stand_ins.h"
 #include "simulate/node_autoscaler.h"
 #include "simulate/report/diagnosis.h"
 #include "simulate/report/recorder.h"
+#include "simulate/stand_ins.h"
 #include "simulate/steps.h"
 
 namespace simulate {

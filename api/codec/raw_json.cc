@@ -4,6 +4,7 @@
 #include <map>
 #include <set>
 
+#include "api/codec/json_equal.h"
 #include "api/codec/server_json.h"
 #include "api/codec/types.h"
 
@@ -28,7 +29,7 @@ std::unique_ptr<const bool> find_raw_json(const Descriptor* type) {
 
 bool has_equal_value(const std::string& a, const std::string& b) {
     const auto first = parse_server_json(a), second = parse_server_json(b);
-    return first && second && *first == *second;
+    return first && second && json_equal(*first, *second);
 }
 
 }  // namespace

@@ -13,6 +13,7 @@
 #include "api/codec/bounded.h"
 #include "api/codec/duplicates.h"
 #include "api/codec/json.h"
+#include "api/codec/json_equal.h"
 #include "api/codec/yaml_located.h"
 #include "api/codec/yaml_scalar.h"
 #include "base/bytes.h"
@@ -221,7 +222,8 @@ class Builder {
     void note_repeat(Open* in, const json::value& value) {
         const json::value* earlier = in->value.get_object().if_contains(in->key);
         if (earlier != nullptr && in->inherited.erase(in->key) == 0)
-            file_->repeats.push_back({in->key_line, in->key, open_.size() == 1, *earlier == value});
+            file_->repeats.push_back({in->key_line, in->key, open_.size() == 1,
+                                      json_equal(*earlier, value)});
     }
     void alias(const std::string& anchor) {
         const bool inside = std::any_of(open_.begin(), open_.end(),

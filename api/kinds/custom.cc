@@ -5,6 +5,7 @@
 
 #include "api/codec/duplicates.h"
 #include "api/codec/json.h"
+#include "api/codec/json_equal.h"
 #include "api/proto/custom.pb.h"
 #include "api/status.h"
 #include "api/kinds/object_type.h"
@@ -129,7 +130,7 @@ class CustomRules final : public KindRules {
         if (subresource == "status") {
             const auto parts = differing_parts(*object, old);
             const auto now = api::custom_fields(parts[0]), was = api::custom_fields(parts[1]);
-            if (now == was) return keep_stored();
+            if (api::objects_equal(now, was)) return keep_stored();
             if (now.size() == now.count("status") && was.size() == was.count("status")) return;
         }
         auto fields = api::custom_fields(*object);
@@ -138,7 +139,7 @@ class CustomRules final : public KindRules {
             take_member(&fields, std::exchange(fields, before), "status");
         else if (has_status(resource))
             take_member(&fields, before, "status");
-        if (fields == before) return keep_stored();
+        if (api::objects_equal(fields, before)) return keep_stored();
         api::set_custom_fields(object, fields);
         auto* m = api::mutable_meta(object);
         if (subresource != "status") m->set_generation(m->generation() + 1);

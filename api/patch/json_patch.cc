@@ -6,6 +6,7 @@
 #include <charconv>
 #include <optional>
 
+#include "api/codec/json_equal.h"
 #include "api/patch/patch.h"
 #include "api/status.h"
 #include "base/planted_cluster.h"
@@ -176,7 +177,7 @@ base::Status JsonPatcher::test(const Tokens& path, const json::value& value) {
     const json::value* at = find(path, path.size());
     // A member that its object lacks is null.
     if (at == nullptr && !lacks_member(path)) return missing("test", path);
-    const bool same = at == nullptr ? value.is_null() : *at == value;
+    const bool same = at == nullptr ? value.is_null() : json_equal(*at, value);
     if (same) return {};
     test_failed_ = true;
     return does_not_apply(

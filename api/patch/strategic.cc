@@ -11,6 +11,7 @@
 #include <utility>
 
 #include "api/codec/json.h"
+#include "api/codec/json_equal.h"
 #include "api/codec/types.h"
 #include "api/patch/patch.h"
 #include "api/status.h"
@@ -86,7 +87,7 @@ bool has_directive(const json::value& v) {
 }
 
 bool is_deletion(const json::value& v) {
-    return has_directive(v) && v.at(kDirective) == "delete";
+    return has_directive(v) && json_equal(v.at(kDirective), "delete");
 }
 
 // What a patch says where there is nothing to merge with: neither directives nor nulls, nor list

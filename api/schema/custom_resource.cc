@@ -4,6 +4,7 @@
 #include <charconv>
 #include <tuple>
 
+#include "api/codec/json_equal.h"
 #include "api/codec/raw_json.h"
 #include "api/codec/server_json.h"
 #include "api/proto/custom.pb.h"
@@ -235,7 +236,7 @@ ObjectPtr complete_custom(const ResourceInfo& resource, ObjectPtr object, std::i
     stored.schema().prune(&fields);
     stored.schema().set_defaults(&fields);
     if (&stored != resource.custom) resource.custom->schema().prune(&fields);
-    if (fields == before) return object;
+    if (objects_equal(fields, before)) return object;
     auto out = clone(*object);
     set_custom_fields(out.get(), fields);
     return out;

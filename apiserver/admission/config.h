@@ -9,8 +9,8 @@
 
 #include "api/client/kubeconfig.h"
 #include "api/kinds/core/pod_security.h"
-#include "apiserver/registry/node_ports.h"
 #include "apiserver/admission/options.h"
+#include "apiserver/registry/node_ports.h"
 
 namespace apiserver {
 

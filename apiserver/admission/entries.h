@@ -8,6 +8,7 @@
 #include <string>
 #include <string_view>
 
+#include "api/codec/json_equal.h"
 #include "base/result.h"
 
 namespace apiserver {
@@ -27,7 +28,7 @@ inline constexpr std::string_view kConfigurablePlugins[] = {"EventRateLimit",
 inline std::string ignored_part(const std::string& name, const boost::json::object& entry) {
     const auto* path = entry.if_contains("path");
     const auto* settings = entry.if_contains("configuration");
-    const bool has_path = path != nullptr && !path->is_null() && *path != "";
+    const bool has_path = path != nullptr && !path->is_null() && !api::json_equal(*path, "");
     const bool has_settings = settings != nullptr && !settings->is_null();
     if (!has_path && !has_settings) return "";
     if (std::ranges::count(kConfigurablePlugins, name) == 0)

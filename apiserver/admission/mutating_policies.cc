@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include "api/codec/json_equal.h"
 #include "api/util.h"
 #include "apiserver/admission/admission.h"
 #include "apiserver/admission/changed.h"
@@ -56,7 +57,7 @@ base::Task<bool> MutatingPolicies::mutate_by(const MutatingPolicy& policy, const
         CO_TRY(object, std::move(changed));
         if (base::turn_is_over()) co_await base::yield();
     }
-    if (object == before) co_return false;
+    if (api::json_equal(object, before)) co_return false;
     CO_TRY_VOID(take_object(object, shown, seen));
     if (seen.object != write.object) {
         CO_TRY(const auto back,

@@ -5,6 +5,7 @@
 
 #include <boost/algorithm/string/trim.hpp>
 
+#include "api/codec/json_equal.h"
 #include "api/patch/patch.h"
 #include "base/ascii.h"
 #include "api/kinds/expressions.h"
@@ -223,7 +224,7 @@ base::Result<json::value> MutatingPolicy::changed(const PolicyInput& input,
         const PolicyInput now{object,       input.old_object,       input.request,
                               input.params, input.namespace_object, input.access};
         auto next = carry_out(mutation, now, type);
-        if (next && complete && *next != object) next = complete(*next);
+        if (next && complete && !api::json_equal(*next, object)) next = complete(*next);
         if (next)
             object = std::move(*next);
         else if (!ignores_failure())

@@ -6,6 +6,7 @@
 #include <set>
 
 #include "api/codec/json.h"
+#include "api/codec/json_equal.h"
 #include "api/patch/patch.h"
 #include "api/status.h"
 #include "api/util.h"
@@ -120,7 +121,7 @@ base::Result<bool> patch_object(const json::value& patch, const api::ResourceInf
                                 const AdmittedWrite& write, const WriteContext& context) {
     const auto before = object_json(write, shown);
     TRY(const auto after, api::json_patch(before, patch));
-    if (after == before) return false;
+    if (api::json_equal(after, before)) return false;
     TRY_VOID(take_object(after, shown, write, context.warnings));
     return true;
 }

@@ -5,9 +5,9 @@
 #include <map>
 #include <string>
 
-#include "apiserver/request/user.h"
 #include "apiserver/config/config_file.h"
 #include "apiserver/config/files.pb.h"
+#include "apiserver/request/user.h"
 
 namespace apiserver {
 

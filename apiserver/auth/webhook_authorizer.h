@@ -5,8 +5,8 @@
 #include <string>
 #include <vector>
 
-#include "apiserver/external/match_conditions.h"
 #include "apiserver/auth/rbac.h"
+#include "apiserver/external/match_conditions.h"
 #include "apiserver/external/webhook_client.h"
 #include "base/shared_cache.h"
 

@@ -5,8 +5,8 @@
 
 #include "api/client/batch.h"
 #include "apiserver/cache/object_cache.h"
-#include "apiserver/encryption/stored_object.h"
 #include "apiserver/encryption/encrypting_store.h"
+#include "apiserver/encryption/stored_object.h"
 #include "base/activity.h"
 #include "base/clock.h"
 #include "base/conditions.h"

@@ -5,8 +5,8 @@
 #include <algorithm>
 
 #include "apiserver/cache/object_cache.h"
-#include "apiserver/encryption/stored_object.h"
 #include "apiserver/encryption/encrypting_store.h"
+#include "apiserver/encryption/stored_object.h"
 #include "base/clock.h"
 #include "base/conditions.h"
 #include "base/log.h"

@@ -12,7 +12,8 @@ std::string api_server_id() {
     const auto sized = [](const std::string& text) {
         return std::string{0, static_cast<char>(text.size())} + text;
     };
-    const std::string hash = base::sha256(sized(host) + sized("kube-apiserver")).substr(0, 16) + '\0';
+    const std::string hash =
+        base::sha256(sized(host) + sized("kube-apiserver")).substr(0, 16) + '\0';
     const auto byte = [&](std::size_t i) { return static_cast<unsigned char>(hash[i]); };
     std::string out = "apiserver-";
     for (std::size_t bit = 0; bit < 128; bit += 5) {

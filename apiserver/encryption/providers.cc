@@ -4,8 +4,8 @@
 
 #include "api/schema/conversion/conversion.h"
 #include "api/scheme.h"
-#include "apiserver/encryption/stored_object.h"
 #include "apiserver/encryption/aes.h"
+#include "apiserver/encryption/stored_object.h"
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/metrics.h"

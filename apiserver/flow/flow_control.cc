@@ -3,9 +3,9 @@
 #include <algorithm>
 
 #include "apiserver/flow/client_connection.h"
-#include "apiserver/request/tenant.h"
 #include "apiserver/flow/ticket.h"
 #include "apiserver/request/context.h"
+#include "apiserver/request/tenant.h"
 #include "base/activity.h"
 #include "base/clock.h"
 #include "base/log.h"

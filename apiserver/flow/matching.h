@@ -2,8 +2,8 @@
 // Which requests a FlowSchema selects. Pure.
 
 #include "api/proto/flowcontrol_v1.pb.h"
-#include "apiserver/request/user.h"
 #include "apiserver/request/request_info.h"
+#include "apiserver/request/user.h"
 
 namespace apiserver::flow {
 

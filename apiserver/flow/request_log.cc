@@ -5,9 +5,9 @@
 #include <algorithm>
 
 #include "apiserver/flow/priorities.h"
-#include "apiserver/request/tenant.h"
 #include "apiserver/flow/ticket.h"
 #include "apiserver/request/context.h"
+#include "apiserver/request/tenant.h"
 #include "base/clock.h"
 #include "base/log.h"
 

@@ -8,8 +8,8 @@
 #include "api/status.h"
 #include "apiserver/flow/client_connection.h"
 #include "apiserver/flow/flow_control.h"
-#include "apiserver/request/tenant.h"
 #include "apiserver/request/context.h"
+#include "apiserver/request/tenant.h"
 #include "base/clock.h"
 #include "base/duration.h"
 

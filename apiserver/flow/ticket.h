@@ -8,8 +8,8 @@
 #include <string>
 
 #include "apiserver/flow/consumer.h"
-#include "apiserver/request/phase.h"
 #include "apiserver/flow/seats.h"
+#include "apiserver/request/phase.h"
 #include "base/coro.h"
 
 namespace apiserver {

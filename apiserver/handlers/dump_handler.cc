@@ -4,9 +4,9 @@
 #include <algorithm>
 
 #include "api/util.h"
+#include "apiserver/flow/ticket.h"
 #include "apiserver/handlers/debug_handlers.h"
 #include "apiserver/handlers/on_each_loop.h"
-#include "apiserver/flow/ticket.h"
 #include "base/clock.h"
 
 namespace apiserver::flow {

@@ -14,11 +14,11 @@
 #include "api/kinds/table.h"
 #include "api/shared_spec.h"
 #include "api/status.h"
-#include "apiserver/request/phase.h"
 #include "apiserver/handlers/handlers.h"
 #include "apiserver/http/list_sender.h"
 #include "apiserver/http/partial_metadata.h"
 #include "apiserver/http/pretty.h"
+#include "apiserver/request/phase.h"
 #include "apiserver/worker.h"
 
 namespace apiserver {

@@ -6,6 +6,7 @@
 #include <boost/asio/detached.hpp>
 #include <charconv>
 
+#include "api/codec/json_equal.h"
 #include "api/release.h"
 #include "api/status.h"
 #include "api/util.h"
@@ -97,7 +98,7 @@ std::string stream_query(const boost::json::object& options) {
     constexpr std::pair<const char*, const char*> kNames[] = {
         {"stdin", "input"}, {"stdout", "output"}, {"stderr", "error"}, {"tty", "tty"}};
     for (const auto& [ours, kubelets] : kNames)
-        if (const auto* flag = options.if_contains(ours); flag != nullptr && *flag == true)
+        if (const auto* flag = options.if_contains(ours); flag != nullptr && api::json_equal(*flag, true))
             add_param(kubelets, "1", &out);
     if (const auto* command = options.if_contains("command"); command && command->is_array())
         for (const auto& word : command->get_array())

@@ -29,7 +29,10 @@ struct RemoteDiscovery {
     std::string openapi;           // the path of its OpenAPI v3 document, if it has one
     api::ForeignApi openapi_v2;
 
-    bool operator==(const RemoteDiscovery&) const = default;
+    bool operator==(const RemoteDiscovery& other) const {
+        return api::arrays_equal(resources, other.resources) && is_current == other.is_current &&
+               openapi == other.openapi && openapi_v2 == other.openapi_v2;
+    }
 };
 
 struct RemoteVersion {

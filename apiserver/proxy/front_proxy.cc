@@ -5,6 +5,7 @@
 #include <boost/json.hpp>
 
 #include "api/codec/bounded.h"
+#include "api/codec/json_equal.h"
 #include "api/proto/core_v1_config.pb.h"
 #include "api/status.h"
 #include "api/util.h"
@@ -43,7 +44,8 @@ void add_to_list(const std::vector<std::string>& wanted, std::string* text) {
     json::value list = api::parse_json(*text, api::Budget()).value_or(nullptr);
     if (!list.is_array()) list.emplace_array();
     for (const auto& one : wanted)
-        if (std::ranges::count(list.get_array(), json::value(one)) == 0)
+        if (std::ranges::none_of(list.get_array(),
+                                 [&](const auto& has) { return api::json_equal(has, json::value(one)); }))
             list.get_array().emplace_back(one);
     *text = json::serialize(list);
 }

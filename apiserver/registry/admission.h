@@ -29,8 +29,8 @@ struct AdmittedWrite {
     const char* operation = "CREATE";  // UPDATE, DELETE, CONNECT
     std::string name;
     std::string namespace_name;
-    std::shared_ptr<api::Message> object;  // null: it is deleted
-    api::ObjectPtr old;                    // null: it is new
+    std::shared_ptr<api::Message> object;          // null: it is deleted
+    api::ObjectPtr old;                            // null: it is new
     const api::DeleteOptions* deletion = nullptr;  // outlives admission; null unless it is deleted
     bool has_generated_name = false;  // false if the client set both name and generateName
 

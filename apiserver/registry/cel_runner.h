@@ -9,8 +9,8 @@
 #include <memory>
 
 #include "api/scheme.h"
-#include "apiserver/request/user.h"
 #include "apiserver/registry/key_queues.h"
+#include "apiserver/request/user.h"
 #include "base/coro.h"
 #include "base/guarded.h"
 #include "base/loop.h"

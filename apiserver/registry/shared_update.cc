@@ -8,10 +8,10 @@
 
 #include "api/status.h"
 #include "api/util.h"
-#include "apiserver/request/phase.h"
 #include "apiserver/registry/attempts.h"
 #include "apiserver/registry/key_queues.h"
 #include "apiserver/registry/registry.h"
+#include "apiserver/request/phase.h"
 
 namespace apiserver {
 

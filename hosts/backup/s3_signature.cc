@@ -10,8 +10,8 @@
 
 #include "base/ascii.h"
 #include "base/bytes.h"
-#include "base/text_file.h"
 #include "base/sha256.h"
+#include "base/text_file.h"
 
 namespace tools {
 namespace {
@@ -47,8 +47,7 @@ base::Result<S3Credentials> read_s3_credentials(const std::string& file) {
     const std::string profile = "[" + environment_value("AWS_PROFILE", "default") + "]";
     std::map<std::string, std::string> values;
     // A key that was copied from a web page may have a no-break space beside it.
-    std::istringstream lines(
-        absl::StrReplaceAll(*text, {{"\u00A0", " "}, {"\r", "\n"}}));
+    std::istringstream lines(absl::StrReplaceAll(*text, {{"\u00A0", " "}, {"\r", "\n"}}));
     bool is_in_profile = false;
     for (std::string line; std::getline(lines, line);) {
         boost::trim(line);

@@ -64,7 +64,8 @@ base::Result<hosts::Keyring> first_keyring(const InitOptions& options, const Mas
     return keyring;
 }
 
-base::Status write_first_host(const InitOptions& options, const MasterHost& host, const hosts::Keyring& keyring) {
+base::Status write_first_host(const InitOptions& options, const MasterHost& host,
+                              const hosts::Keyring& keyring) {
     const std::string token = base::hex_encode(base::random_bytes(8));
     TRY_VOID(host.write(keyring, base::random_bytes(base::kSealKeyBytes),
                         fmt::format("cluster-token: \"{}\"\n", token)));
@@ -104,7 +105,8 @@ base::Status start_first_host(const InitOptions& options, const MasterHost& host
     return ready.error().with_context("--vip");
 }
 
-base::Status check_dry_run(const InitOptions& options, const MasterHost& host, hosts::Keyring keyring) {
+base::Status check_dry_run(const InitOptions& options, const MasterHost& host,
+                           hosts::Keyring keyring) {
     // A setting may name a file that init has yet to write.
     std::erase_if(keyring.settings, [&](const std::string& line) {
         return line.find(host.files().path("")) != line.npos;
@@ -112,7 +114,8 @@ base::Status check_dry_run(const InitOptions& options, const MasterHost& host, h
     return check_planned_config(options.host, keyring);
 }
 
-base::Status print_join_lines(const InitOptions& options, const MasterHost& host, bool has_workers) {
+base::Status print_join_lines(const InitOptions& options, const MasterHost& host,
+                              bool has_workers) {
     // Its token yields all keys, and init --worker is often meant for a single host.
     if (options.worker && !options.has_members) {
         say("to add a control-plane node, run coxctl token create");
@@ -135,7 +138,8 @@ base::Status print_join_lines(const InitOptions& options, const MasterHost& host
 }
 
 base::Status complete_settings(InitOptions& options) {
-    if (!options.vip.empty()) options.settings.push_back(spec_lines({{"vip", {options.vip}}}).front());
+    if (!options.vip.empty())
+        options.settings.push_back(spec_lines({{"vip", {options.vip}}}).front());
     if (!options.spec.empty()) {
         TRY(const Spec spec, read_spec(options.spec));
         std::ranges::copy(spec_lines(spec), std::back_inserter(options.settings));
@@ -183,7 +187,9 @@ base::Status init_host(InitOptions options) {
                                   fmt::join(options.settings, "\n")),
                       options.worker.has_value()};
     change.plan = [&] { return plan_first_host(options, &keyring); };
-    change.prepare = [&](const MasterHost& host) { return write_first_host(options, host, keyring); };
+    change.prepare = [&](const MasterHost& host) {
+        return write_first_host(options, host, keyring);
+    };
     change.finish = [&](const MasterHost& host, bool resumes) -> base::Status {
         base::Status ready = start_first_host(options, host);
         if (ready && options.worker) {

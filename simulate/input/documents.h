@@ -9,7 +9,6 @@
 
 namespace simulate {
 
-
 // Replaces the container logs of `kubectl cluster-info dump` with blanks, which keeps the line
 // numbers. False if the text ends in a log.
 bool blank_out_logs(std::string* text);

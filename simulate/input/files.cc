@@ -9,13 +9,13 @@
 #include "apiserver/encryption/stored_object.h"
 #include "base/ascii.h"
 #include "base/file.h"
-#include "kvstore/backup/snapshot_file.h"
 #include "base/text_file.h"
+#include "kvstore/backup/snapshot_file.h"
 #include "simulate/input/archive.h"
 #include "simulate/input/documents.h"
 #include "simulate/input/kustomization.h"
-#include "simulate/input/sources.h"
 #include "simulate/input/objects.h"
+#include "simulate/input/sources.h"
 
 namespace simulate {
 namespace {

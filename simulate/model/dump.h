@@ -2,8 +2,8 @@
 // Dump: the input, decoded and completed, from which any number of runs can start. Pure.
 
 #include "simulate/input/input.h"
-#include "simulate/model/custom_workloads.h"
 #include "simulate/input/objects.h"
+#include "simulate/model/custom_workloads.h"
 
 namespace simulate {
 

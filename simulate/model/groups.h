@@ -4,8 +4,8 @@
 #include "api/selector.h"
 #include "simulate/input/objectives.h"
 #include "simulate/model/dump.h"
-#include "simulate/model/mirror.h"
 #include "simulate/model/finding.h"
+#include "simulate/model/mirror.h"
 
 namespace simulate {
 

@@ -10,10 +10,10 @@
 #include "simulate/input/input.h"
 #include "simulate/input/objectives.h"
 #include "simulate/input/trace.h"
-#include "simulate/model/load.h"
-#include "simulate/model/pod_model.h"
 #include "simulate/model/finding.h"
+#include "simulate/model/load.h"
 #include "simulate/model/metrics.h"
+#include "simulate/model/pod_model.h"
 
 namespace simulate {
 

@@ -6,8 +6,8 @@
 #include <string>
 #include <vector>
 
-#include "simulate/model/scenario.h"
 #include "simulate/model/groups.h"
+#include "simulate/model/scenario.h"
 #include "simulate/report/health.h"
 
 namespace simulate {

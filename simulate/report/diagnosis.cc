@@ -6,9 +6,9 @@
 
 #include "api/node_affinity.h"
 #include "controllers/pod_util.h"
+#include "simulate/model/metrics.h"
 #include "simulate/model/nodes.h"
 #include "simulate/model/traits.h"
-#include "simulate/model/metrics.h"
 
 namespace simulate {
 namespace {

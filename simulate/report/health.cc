@@ -7,8 +7,8 @@
 #include "api/util.h"
 #include "base/clock.h"
 #include "controllers/pod_util.h"
-#include "simulate/model/nodes.h"
 #include "simulate/model/metrics.h"
+#include "simulate/model/nodes.h"
 
 namespace simulate {
 namespace {

@@ -6,4 +6,5 @@ api_test = executable('api_test', joined ? run_command(join, sources, check: tru
   link_with: source_root_lib,
   dependencies: [api_dep, dep_gtest])
 test('api', api_test, suite: 'unit', protocol: 'gtest', timeout: 360)
+test('api comparisons', find_program('check_comparisons.py'), args: [api_lib, schema_lib, kinds_lib, apiserver_lib], suite: 'unit')
 test('api budgets', find_program('check_budgets.py'), suite: 'unit')

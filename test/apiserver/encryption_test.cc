@@ -2,11 +2,11 @@
 
 #include <sstream>
 
-#include "apiserver/encryption/stored_object.h"
 #include "apiserver/encryption/aes.h"
 #include "apiserver/encryption/encrypting_store.h"
 #include "apiserver/encryption/messages.pb.h"
 #include "apiserver/encryption/providers.h"
+#include "apiserver/encryption/stored_object.h"
 #include "base/bytes.h"
 #include "base/file.h"
 #include "test/apiserver/registry_fixture.h"

@@ -4,7 +4,6 @@
 
 #include <deque>
 
-#include "apiserver/request/waiter.h"
 #include "apiserver/flow/defaults.h"
 #include "apiserver/flow/fair_queue.h"
 #include "apiserver/flow/fan_out.h"
@@ -12,6 +11,7 @@
 #include "apiserver/flow/priorities.h"
 #include "apiserver/flow/seats.h"
 #include "apiserver/flow/shedding.h"
+#include "apiserver/request/waiter.h"
 #include "base/random.h"
 #include "test/apiserver/memory_store.h"
 

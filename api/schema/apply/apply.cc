@@ -4,6 +4,7 @@
 #include <map>
 
 #include "api/codec/json.h"
+#include "api/codec/json_equal.h"
 #include "api/status.h"
 #include "api/schema/apply/conflicts.h"
 #include "api/schema/apply/element.h"
@@ -251,7 +252,7 @@ base::Result<Applied> Application::run() {
     TRY_VOID(settle_conflicts(changes));
     if (request_.author.manager == "kubectl") renew_last_applied(&object, request_.config);
     // The time tells of the last change that this manager made.
-    if (object != request_.live)
+    if (!json_equal(object, request_.live))
         if (auto* entry = managers_.find(request_.author, kApply))
             *entry->head.mutable_time() = request_.author.time;
     managers_.drop_empty();

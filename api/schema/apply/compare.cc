@@ -1,5 +1,6 @@
 // Differences and field sets.
 
+#include "api/codec/json_equal.h"
 #include "api/schema/apply/merge.h"
 #include "api/schema/apply/shape.h"
 
@@ -52,7 +53,7 @@ class Collector {
 Self compare_whole(const json::value* before, const json::value* after) {
     return before == nullptr   ? Self::kAdded
            : after == nullptr  ? Self::kRemoved
-           : *before == *after ? Self::kSame
+           : json_equal(*before, *after) ? Self::kSame
                                : Self::kModified;
 }
 
@@ -71,7 +72,7 @@ Difference compare_maps(const json::value* before, const json::value* after, con
 
 bool same(const Item& a, const Item& b) {
     return std::equal(a.values.begin(), a.values.end(), b.values.begin(), b.values.end(),
-                      [](const json::value* x, const json::value* y) { return *x == *y; });
+                      [](const json::value* x, const json::value* y) { return json_equal(*x, *y); });
 }
 
 // Elements that are there more than once cannot be told apart: together they are one thing.

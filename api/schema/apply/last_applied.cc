@@ -4,6 +4,7 @@
 
 #include "api/codec/bounded.h"
 #include "api/codec/json.h"
+#include "api/codec/json_equal.h"
 
 namespace api::apply {
 
@@ -40,7 +41,7 @@ std::vector<Conflict> without_last_applied(std::vector<Conflict> conflicts, cons
     const json::value config = parsed ? *parsed : json::value();
     const auto* version =
         config.is_object() ? config.get_object().if_contains("apiVersion") : nullptr;
-    if (version == nullptr || *version != json::value(api_version)) return conflicts;
+    if (version == nullptr || !json_equal(*version, json::value(api_version))) return conflicts;
     const Difference since = compare(config, live, type);
     const FieldSet still =
         fields_of(config, type).difference(since.changed()).difference(since.removed);

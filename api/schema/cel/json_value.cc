@@ -3,6 +3,7 @@
 #include <boost/json.hpp>
 #include <limits>
 
+#include "api/codec/json_equal.h"
 #include "base/bytes.h"
 #include "api/schema/cel/convert.h"
 
@@ -104,7 +105,8 @@ class JsonObject final : public Map {
             const auto* known = type_->field(escape_name(view(field.key())));
             if (!equal.visit(view(field.key())) || value == nullptr) return false;
             // CEL would compare an integer with a double after rounding it.
-            if (known == nullptr && value->is_number() && field.value() != *value) return false;
+            if (known == nullptr && value->is_number() && !json_equal(field.value(), *value))
+                return false;
             const TypePtr& type = known == nullptr ? dyn_type() : known->type;
             if (!equal(Value::from_json(field.value(), type), Value::from_json(*value, type)))
                 return false;

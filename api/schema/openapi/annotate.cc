@@ -9,6 +9,7 @@
 #include <map>
 #include <vector>
 
+#include "api/codec/json_equal.h"
 #include "api/codec/server_json.h"
 #include "api/scheme.h"
 #include "base/check.h"
@@ -98,8 +99,8 @@ void annotate(std::string_view name, Dialect dialect, boost::json::value* schema
         CHECK(found != nullptr, "{} has no {}", name, pointer);
         auto& target = found->get_object();
         const boost::json::value value = parse_server_json(text).value();
-        if (keyword == "default" && !value.is_object() && value != "" && value != 0 &&
-            value != false)
+        if (keyword == "default" && !value.is_object() && !json_equal(value, "") &&
+            !json_equal(value, 0) && !json_equal(value, false))
             target["description"] = fmt::format(
                 "Default: {}.", value.is_string() ? std::string_view(value.get_string()) : text);
         // As upstream, version 2 has no defaults.

@@ -4,6 +4,7 @@
 #include <boost/json/object.hpp>
 #include <string_view>
 
+#include "api/codec/json_equal.h"
 #include "base/result.h"
 
 namespace api {
@@ -12,7 +13,9 @@ struct ForeignApi {
     boost::json::object paths;        // with shared parameters written out
     boost::json::object definitions;  // those that the paths lead to
 
-    bool operator==(const ForeignApi&) const = default;
+    bool operator==(const ForeignApi& other) const {
+        return objects_equal(paths, other.paths) && objects_equal(definitions, other.definitions);
+    }
 };
 
 // The part below `prefix` ("/apis/GROUP/VERSION/"). InvalidArgument for a reference to nothing, for

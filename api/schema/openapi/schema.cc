@@ -7,6 +7,7 @@
 #include <unordered_map>
 #include <vector>
 
+#include "api/codec/json_equal.h"
 #include "api/codec/types.h"
 #include "api/proto/meta_v1.pb.h"
 #include "api/proto/options.pb.h"
@@ -59,7 +60,7 @@ const Kinds& kinds() {
             if (name.empty()) return;
             auto& list = (*out)[name];
             auto entry = gvk(api_version, kind);
-            if (std::find(list.begin(), list.end(), entry) == list.end())
+            if (std::ranges::none_of(list, [&](const auto& one) { return objects_equal(one, entry); }))
                 list.push_back(std::move(entry));
         };
         for (const auto& r : all_resources()) {

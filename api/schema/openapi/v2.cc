@@ -2,6 +2,7 @@
 
 #include <boost/json.hpp>
 
+#include "api/codec/json_equal.h"
 #include "api/codec/yaml.h"
 #include "base/bytes.h"
 
@@ -116,7 +117,7 @@ Writer schema(const json::object& o) {
 
 // A ParametersItem.
 Writer parameter(const json::object& o) {
-    const bool required = o.contains("required") && o.at("required") == true;
+    const bool required = o.contains("required") && json_equal(o.at("required"), true);
     const auto in = string_at(o, "in");
     Writer kind;
     if (in == "body") {

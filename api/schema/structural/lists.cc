@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <boost/json.hpp>
 
+#include "api/codec/json_equal.h"
 #include "api/field_errors.h"
 #include "api/schema/structural/checks.h"
 #include "api/schema/structural/path.h"
@@ -105,7 +106,7 @@ bool is_unchanged(const json::value& value, const json::value& old, const Node* 
     if (list != nullptr && old_list != nullptr) return same_list(old, *list, *old_list, node);
     const auto* object = value.if_object();
     const auto* old_object = old.if_object();
-    if (object == nullptr || old_object == nullptr) return value == old;
+    if (object == nullptr || old_object == nullptr) return json_equal(value, old);
     return is_unchanged(*object, *old_object, node);
 }
 

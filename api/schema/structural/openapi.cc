@@ -4,6 +4,7 @@
 #include <boost/json.hpp>
 
 #include "api/codec/json.h"
+#include "api/codec/json_equal.h"
 #include "api/proto/apiextensions_v1.pb.h"
 #include "api/schema/structural/node.h"
 
@@ -56,7 +57,7 @@ void describe_embedded(json::object* schema, std::string_view metadata_ref) {
     add_meta(schema, metadata_ref);
     auto& required = schema->emplace("required", json::array()).first->value().as_array();
     for (const char* name : {"kind", "apiVersion"})
-        if (std::find(required.begin(), required.end(), json::value(name)) == required.end())
+        if (std::ranges::none_of(required, [&](const auto& one) { return json_equal(one, name); }))
             required.push_back(name);
 }
 

@@ -4,6 +4,7 @@
 #include <boost/json.hpp>
 
 #include "api/codec/duplicates.h"
+#include "api/codec/json_equal.h"
 #include "api/schema/structural/node.h"
 #include "api/schema/structural/path.h"
 
@@ -66,7 +67,7 @@ void Schema::prune(json::object* object, std::vector<std::string>* dropped, Null
 bool is_pruned(const json::value& value, const Node& node) {
     json::value copy = value;
     Pruner(nullptr).value(&copy, &node, false, Path());
-    return copy == value;
+    return json_equal(copy, value);
 }
 
 }  // namespace api::structural

@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <boost/json.hpp>
 
+#include "api/codec/json_equal.h"
 #include "api/field_errors.h"
 #include "api/schema/cel/deadline.h"
 #include "api/schema/cel/message.h"
@@ -54,7 +55,7 @@ bool changes_only(const Place& root, std::initializer_list<std::string_view> fie
         return std::ranges::all_of(some, [&](const auto& field) {
             const json::value* other = all.if_contains(field.key());
             return std::ranges::count(fields, std::string_view(field.key())) > 0 ||
-                   (other != nullptr && *other == field.value());
+                   (other != nullptr && json_equal(*other, field.value()));
         });
     };
     return root.old_object != nullptr && includes(*root.old_object, *root.object) &&

@@ -8,6 +8,7 @@
 #include <optional>
 #include <unordered_set>
 
+#include "api/codec/json_equal.h"
 #include "api/codec/quote.h"
 #include "api/codec/reader.h"
 #include "api/schema/cel/formats.h"
@@ -216,7 +217,7 @@ Result Checker::enumeration(const json::value& v, const Node& node, const Path& 
     Result out;
     const auto same = [&](const json::value& allowed) {
         if (is_number(v) && is_number(allowed)) return as_double(v) == as_double(allowed);
-        return v == allowed;
+        return json_equal(v, allowed);
     };
     const auto& all = node.enumeration;
     if (all.empty() || std::any_of(all.begin(), all.end(), same)) return out;

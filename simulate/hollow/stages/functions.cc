@@ -11,6 +11,7 @@
 #include <map>
 
 #include "api/codec/json.h"
+#include "api/codec/json_equal.h"
 #include "api/codec/raw_json.h"
 #include "api/codec/yaml.h"
 #include "api/release.h"
@@ -56,7 +57,7 @@ int compare_values(const json::value& a, const json::value& b) {
 }
 bool equal(const json::value& a, const json::value& b) {
     if (a.is_number() && b.is_number()) return compare_values(a, b) == 0;
-    return a == b;
+    return api::json_equal(a, b);
 }
 
 // Below 0: the blanks stand behind it.

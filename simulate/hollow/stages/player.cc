@@ -6,6 +6,7 @@
 #include <boost/json/object.hpp>
 
 #include "api/codec/json.h"
+#include "api/codec/json_equal.h"
 #include "api/codec/scalars.h"
 #include "api/codec/yaml.h"
 #include "api/patch/patch.h"
@@ -259,7 +260,7 @@ base::Task<void> StagePlayer::patch(const Stage* stage, const PatchStep* step,
         after = api::merge_patch(*shown, body);
     else
         after = api::strategic_merge_patch(*shown, body, object->GetDescriptor());
-    if (after && *after == *shown) co_return base::Status();
+    if (after && api::json_equal(*after, *shown)) co_return base::Status();
     const api::PatchType type = step->type == Type::kJson    ? api::PatchType::kJson
                                 : step->type == Type::kMerge ? api::PatchType::kMerge
                                                              : api::PatchType::kStrategic;

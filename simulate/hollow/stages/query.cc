@@ -8,6 +8,7 @@
 #include <optional>
 
 #include "api/codec/json.h"
+#include "api/codec/json_equal.h"
 #include "simulate/hollow/stages/functions.h"
 
 namespace tools::stages {
@@ -254,7 +255,7 @@ bool compares(const std::string& sign, const json::value& a, const json::value& 
     const bool numbers = a.is_number() && b.is_number();
     const double x = numbers ? a.to_number<double>() : 0;
     const double y = numbers ? b.to_number<double>() : 0;
-    const bool same = numbers ? x == y : a == b;
+    const bool same = numbers ? x == y : api::json_equal(a, b);
     if (sign == "==") return same;
     if (sign == "!=") return !same;
     const bool less = numbers ? x < y : to_text(a) < to_text(b);

@@ -6,6 +6,7 @@
 #include <boost/json.hpp>
 
 #include "api/codec/json.h"
+#include "api/codec/json_equal.h"
 
 namespace tools::wire {
 namespace {
@@ -16,7 +17,8 @@ boost::json::object changed_members(const boost::json::object& before,
     boost::json::object out;
     for (const auto& member : after) {
         const auto* old = before.if_contains(member.key());
-        if (old == nullptr || *old != member.value()) out[member.key()] = member.value();
+        if (old == nullptr || !api::json_equal(*old, member.value()))
+            out[member.key()] = member.value();
     }
     for (const auto& member : before)
         if (!after.contains(member.key())) out[member.key()] = nullptr;
