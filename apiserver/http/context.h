@@ -20,8 +20,6 @@
 
 namespace apiserver {
 
-inline constexpr std::size_t kMaxBody = std::size_t{3} << 20;
-
 // How the client wants its tables.
 kinds::TableOptions table_options(const RequestContext& context);
 

@@ -27,6 +27,8 @@ namespace flow {
 class Ticket;
 }
 
+inline constexpr std::size_t kMaxBody = std::size_t{3} << 20;
+
 // One request on its way through the handlers; owned by the coroutine that serves it.
 struct RequestContext {
     std::shared_ptr<net::Exchange> exchange;
