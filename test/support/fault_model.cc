@@ -86,6 +86,7 @@ void FaultModel::started(const Core& member, bool is_rolled_back) {
     if (known.term == member.term() && has_entry(member, known.durable)) return;
     const Mark before{known.term, known.durable.index};
     known.owes = std::max(known.owes.value_or(Mark()), before);
+    known.is_alone_again = member.config().voters() == 1;
     forgotten_ = std::max(forgotten_, before);
     for (Commit& commit : commits_)
         if (!has_entry(member, commit.at) || member.term() < commit.made_in)
@@ -104,6 +105,7 @@ void FaultModel::note_state(const Core& member) {
     Member& known = members_[member.id()];
     known.term = member.term();
     known.durable = {log.stable(), log.term(log.stable()).value_or(Term(0))};
+    known.is_alone_again = known.is_alone_again && member.config().voters() == 1;
     if (!known.owes || member.repairing()) return;
     if (Mark{known.durable.term, known.durable.index} >= *known.owes && log.stable() > Index(1))
         known.owes.reset();
@@ -155,6 +157,10 @@ FaultModel::Violation FaultModel::note_commit(const Core& member, Members member
             if (earlier.standing != Standing::kSafe && made.standing == Standing::kSafe)
                 earlier = {earlier.at, made.made_in};
         } else if (earlier.standing == Standing::kExposed || made.standing == Standing::kExposed) {
+            has_forked_ = true;
+        } else if (members_[member.id()].is_alone_again) {
+            put_at_risk(made, member.id());
+            made.standing = Standing::kExposed;
             has_forked_ = true;
         } else {
             return fmt::format("member {} commits entry {}/{} without the committed entry {}/{}",
@@ -229,7 +235,8 @@ void FaultModel::describe(std::string* out) const {
     for (const auto& [id, m] : members_) {
         const Mark owes = m.owes.value_or(Mark());
         add(id.value(), m.term.value(), m.durable.index.value(), m.durable.term.value(),
-            m.commit.value(), owes.term.value(), owes.last.value(), m.repairs_to.value_or(0));
+            m.commit.value(), owes.term.value(), owes.last.value(), m.repairs_to.value_or(0),
+            m.is_alone_again);
     }
 }
 

@@ -9,7 +9,8 @@
 // 2. A commit is *at risk* if a rolled-back disk lacks it or has forgotten a later term, and after
 //    the history has forked. It is *exposed* once a quorum consists of members that lacked it at
 //    that time, or that have backed a leader or candidate without it before they knew of it. Only
-//    an exposed commit may be lost.
+//    an exposed commit may be lost. A member that is rolled back to when it was the only voter is
+//    such a quorum by itself, also for later commits.
 //
 // A value: it can be copied and compared, and reads the members only during a call.
 
@@ -72,6 +73,8 @@ class FaultModel {
         raft::Index commit;
         // Until it has come this far again, it is faulty.
         std::optional<Mark> owes;
+        // A rollback has made it the only voter again, and it still is.
+        bool is_alone_again = false;
         // While it is being repaired: how many commits there were when that began.
         std::optional<std::size_t> repairs_to;
         friend bool operator==(const Member&, const Member&) = default;
