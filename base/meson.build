@@ -44,6 +44,6 @@ endif
 
 # What the headers of the libraries need (packaging/meson.build), here and in the other rooms.
 if is_installed
-  install_headers('account.h', 'check.h', 'coro.h', 'error.h', 'file.h', 'function.h', 'log.h', 'loop.h', 'random.h', 'result.h', 'strong.h',
+  install_headers('account.h', 'check.h', 'cluster_version.h', 'coro.h', 'error.h', 'file.h', 'function.h', 'log.h', 'loop.h', 'random.h', 'result.h', 'strong.h',
     subdir: 'coxswain/base')
 endif

@@ -217,6 +217,7 @@ NodeResult report_node(const RunningNode& node, const json::value& /*request*/) 
     const auto on_disk = node.host.settings();
     const std::string vip = node.host.serves_api() ? node.values.store.vip : "";
     NodeReport out{
+        .cluster_version = base::kClusterVersion,
         .process = node.process,
         .api = node.host.api_url(),
         .time = std::chrono::duration<double>(hosts::Clock::now().time_since_epoch()).count(),

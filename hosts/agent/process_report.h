@@ -8,7 +8,7 @@
 
 namespace tools {
 
-// The response to the operation "process", which an earlier release lacks.
+// The response to the operation "process", from cluster version 2 on.
 struct ProcessReport {
     std::string trouble;     // of the server, as process_trouble() returns it
     std::string listening;   // the ports at the node's address, such as "TCP/22 UDP/68"

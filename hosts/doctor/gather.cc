@@ -206,7 +206,7 @@ class Gatherer {
                 round.seek(&m.links, [&] {
                     return probe_from(host_, m.node, links_between(facts_, m), timeout);
                 });
-            if (m.report)
+            if (m.report && m.report->cluster_version >= 2)
                 round.seek(&m.health, [&] {
                     return ask_node<ProcessReport>(host_, m.node, "process", nullptr, timeout);
                 });

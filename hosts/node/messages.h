@@ -1,6 +1,6 @@
 #pragma once
 // The responses of a node's agent (operations.h). Member names are the wire format
-// (described_json.h), and a default is what an earlier release without that field means.
+// (described_json.h), and a default is what the previous release means, which lacks a field.
 
 #include <boost/describe/class.hpp>
 
@@ -48,6 +48,7 @@ inline constexpr const char* kFileWithDigest = "a file with digest ";  // the di
 inline constexpr const char* kOnOneAddress = "one address";            // of listen-api
 
 struct NodeReport {
+    std::uint32_t cluster_version = 1;  // base/cluster_version.h
     std::string process;  // changes with each start
     std::string api;      // its URL
     double time = 0;
@@ -71,7 +72,7 @@ struct NodeReport {
     }
 };
 BOOST_DESCRIBE_STRUCT(NodeReport, (),
-                      (process, api, time, clock_offset, disk, certificates, settings, overrides,
+                      (cluster_version, process, api, time, clock_offset, disk, certificates, settings, overrides,
                        edited, behind, trial, restore, vip, holds_vip, starts_at_boot,
                        full_audit_disk, exposed))
 

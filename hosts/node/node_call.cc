@@ -72,8 +72,6 @@ base::Result<json::value> call_node(const MasterHost& host, const ClusterNode& n
     if (!response) return response.error().with_context(node.name);
     if (response->status == 200)
         return open_node_message(host.files(), operation + " response", response->text());
-    if (response->status == 404 || response->status == 405)
-        return base::unimplemented(node.name + ": upgrade it before you use this command");
     return base::Error(
         response->status == 403 ? base::Code::kPermissionDenied : base::Code::kFailedPrecondition,
         node.name + ": " + std::string(response->text()));

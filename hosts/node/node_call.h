@@ -7,6 +7,7 @@
 #include <string>
 #include <vector>
 
+#include "base/cluster_version.h"
 #include "hosts/node/master_host.h"
 #include "hosts/node/messages.h"
 #include "hosts/system/described_json.h"
@@ -44,21 +45,27 @@ base::Result<std::vector<ClusterNode>> list_nodes(const MasterHost& host,
 // The voters that this node's member knows, itself first. Without that member, host_target().
 base::Result<Target> voters_target(const MasterHost& host, base::Millis timeout);
 
-// FailedPrecondition if the operation fails, Unimplemented if the node's release lacks it, and
-// PermissionDenied if the node has another cluster.key. Errors begin with the node's name.
+// FailedPrecondition if the operation fails, and PermissionDenied if the node has another
+// cluster.key. Errors begin with the node's name.
 base::Result<boost::json::value> call_node(const MasterHost& host, const ClusterNode& node,
                                            const std::string& operation,
                                            const boost::json::value& request = nullptr,
                                            base::Millis timeout = base::Millis(10'000));
 
-// The same with a typed response (messages.h).
+// The same with a typed response (messages.h). Each operation on a cluster begins with the nodes'
+// reports, so that is where one of a release that is too old is refused.
 template <class Response>
 base::Result<Response> ask_node(const MasterHost& host, const ClusterNode& node,
                                 const std::string& operation,
                                 const boost::json::value& request = nullptr,
                                 base::Millis timeout = base::Millis(10'000)) {
     TRY(const auto response, call_node(host, node, operation, request, timeout));
-    return decode_json<Response>(response, "the response of " + node.name);
+    TRY(Response out, decode_json<Response>(response, "the response of " + node.name));
+    if constexpr (std::is_same_v<Response, NodeReport>)
+        if (out.cluster_version < base::kOldestClusterVersion)
+            return base::Error(base::Code::kFailedPrecondition,
+                               node.name + " " + base::kTooOldForCluster);
+    return out;
 }
 
 // The node's report, if its process is no longer `process`, and is ready: its API server, or else

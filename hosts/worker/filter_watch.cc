@@ -119,7 +119,7 @@ class Watch final : public FilterWatch {
     }
 
     base::Status update_tables() {
-        const base::Status gate = update_gate();
+        base::Status gate = update_gate();
         TRY_VOID(update_source_ranges());
         return gate;
     }

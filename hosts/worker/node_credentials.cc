@@ -101,10 +101,7 @@ base::Status renew_dns_credentials(const WorkerView& view) {
     TRY_VOID(update_file(directory + "/ca.crt", view.cluster.ca));
     TRY_VOID(
         update_file(directory + "/kubeconfig", worker_kubeconfig(directory, Entrance::kCoreDns)));
-    if (view.cluster.revision >= 1)
-        return renew_derived(view, hosts::kDnsClientPath, directory + "/node.pem");
-    TRY(const std::string own, base::read_file(worker_file("pki/node.pem")));
-    return update_file(directory + "/node.pem", own);
+    return renew_derived(view, hosts::kDnsClientPath, directory + "/node.pem");
 }
 
 }  // namespace tools

@@ -4,6 +4,7 @@
 
 #include <vector>
 
+#include "base/cluster_version.h"
 #include "raft/core/config.h"
 #include "raft/core/types.h"
 
@@ -56,9 +57,6 @@ constexpr bool is_from_leader(MessageType type) {
 // Whether the message is small and valid in any order, so that it need not wait behind entries.
 bool may_overtake(MessageType type);
 
-// The transport refuses a member with a lower one, so the core need not read it.
-inline constexpr std::uint32_t kProtocol = 1;
-
 struct Message {
     MessageType type = MessageType::kHeartbeat;
     NodeId from;
@@ -86,7 +84,8 @@ struct Message {
     bool rival = false;  // the sender and the receiver have committed different entries
     std::uint64_t repair = 0;  // names the sender's repair, while it lasts
     std::uint64_t lease_ms = 0;
-    std::uint32_t protocol = kProtocol;  // 0 from a sender that names none
+    // 0 from a sender that names none. The transport refuses one that is too old.
+    std::uint32_t protocol = base::kClusterVersion;
 
     // About what it takes in memory and on the wire, in bytes.
     std::size_t cost() const;

@@ -157,11 +157,10 @@ base::Status Inbound::on_frame(FrameKind kind, std::string_view body) {
         return base::invalid_argument(
             "a message's sender does not match the connection's member ID");
     // 56655553 names no protocol in the response to a call.
-    if (message->protocol < kProtocol && message->type != MessageType::kCallResponse)
+    if (message->protocol < base::kOldestClusterVersion &&
+        message->type != MessageType::kCallResponse)
         return base::invalid_argument(
-            fmt::format("the member {:x} runs a release that is too old for a rolling upgrade; stop "
-                        "all members, install this release on each, and start them",
-                        from_));
+            fmt::format("the member {:x} {}", from_, base::kTooOldForCluster));
     if (owner_->handler != nullptr) owner_->handler->on_message(std::move(*message));
     return {};
 }

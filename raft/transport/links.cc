@@ -211,7 +211,7 @@ void Link::on_pong(std::string_view version) {
         recent_round_trips_.push_back(std::chrono::duration_cast<base::Millis>(took));
         if (recent_round_trips_.size() > kRoundTripSamples) recent_round_trips_.pop_front();
     }
-    if (express_ || version.empty()) return;
+    if (express_) return;
     express_ = std::make_shared<Link>(owner_, peer_, true);
     express_->start();
 }

@@ -36,7 +36,7 @@ enum class FrameKind : std::uint8_t {
     // commit index, and the ConfigEntry in force there. See raft/transport/inquiry.h.
     kMembership = 10,
 };
-// The body of a kPong. A peer whose kPong is empty knows neither Hello::express nor calls.
+// Begins the body of a kPong. 56655553 sends no calls to a peer without it.
 inline constexpr std::string_view kProtocolVersion = "2";
 // Follows it in a kPong to a member whose removal has committed. Other members may get " ID URL" for
 // each of the sender's peers, with the ID in hex. Earlier releases ignore both.
@@ -63,7 +63,7 @@ struct Hello {
     NodeId from;
     NodeId to;
     std::uint64_t stream = 0;  // the snapshot stream that the connection carries; 0: none
-    bool pings = false;        // it knows kPing and kPong
+    bool pings = false;        // it wants a kPong; an inquiry does not
     bool express = false;      // the second connection of a link; it replaces no first one
     std::string url;           // TcpPeersOptions::own_url
 };

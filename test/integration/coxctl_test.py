@@ -86,6 +86,8 @@ def every_command_takes_the_flag_or_says_why_not() -> None:
     for name in names:
         if name not in ("standby", "migrate") and any(other.startswith(name + " ") for other in names):
             continue
+        if name == "cluster run":  # it has --from
+            continue
         if name not in reasons and (name.split()[0] in local.split() or name in also_local):
             contains(run(COXCTL, *name.split(), "--help"), "--cluster")
             continue
