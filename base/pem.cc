@@ -22,7 +22,7 @@ std::string_view take_pem_line(std::string_view* text) {
 
 // A block whose BEGIN line has been read.
 struct OpenBlock {
-    const char* begin = nullptr;
+    std::string_view rest;  // of the text, from that line on
     std::string_view type;
     bool has_headers = false;
     bool is_in_body = false;
@@ -36,12 +36,13 @@ struct OpenBlock {
             has_headers = true;
     }
 
-    std::optional<PemBlock> close(std::string_view end_type, const char* end) {
+    std::optional<PemBlock> close(std::string_view end_type, std::size_t bytes_after) {
         if (end_type != type || (has_headers && !is_in_body)) return std::nullopt;
         std::erase_if(base64, [](char c) { return c == ' ' || c == '\t' || c == '\r'; });
         auto bytes = base64_decode(base64);
         if (!bytes) return std::nullopt;
-        return PemBlock{std::string(type), has_headers, std::move(*bytes), {begin, end}};
+        return PemBlock{std::string(type), has_headers, std::move(*bytes),
+                        rest.substr(0, rest.size() - bytes_after)};
     }
 };
 
@@ -54,6 +55,7 @@ std::vector<PemBlock> pem_blocks(std::string_view text) {
     std::vector<PemBlock> out;
     std::optional<OpenBlock> open;
     while (!text.empty()) {
+        const std::string_view rest = text;
         const std::string_view line = take_pem_line(&text);
         const bool is_complete = line.ends_with(kDashes);
         const auto type_after = [line, kDashes](std::string_view marker) {
@@ -63,13 +65,12 @@ std::vector<PemBlock> pem_blocks(std::string_view text) {
             // Go takes such a line for a header, and then finds no further block.
             if (open && !open->is_in_body && line.find(':') != std::string_view::npos) break;
             if (auto block =
-                    open && is_complete ? open->close(type_after(kEnd), text.data()) : std::nullopt)
+                    open && is_complete ? open->close(type_after(kEnd), text.size()) : std::nullopt)
                 out.push_back(std::move(*block));
             open.reset();
         } else if (line.find(kBegin) != std::string_view::npos) {
             open.reset();
-            if (line.rfind(kBegin) == 0 && is_complete)
-                open = OpenBlock{line.data(), type_after(kBegin)};
+            if (line.rfind(kBegin) == 0 && is_complete) open = OpenBlock{rest, type_after(kBegin)};
         } else if (open) {
             open->add(line);
         }

@@ -49,8 +49,8 @@ inline constexpr const char* kOnOneAddress = "one address";            // of lis
 
 struct NodeReport {
     std::uint32_t cluster_version = 1;  // base/cluster_version.h
-    std::string process;  // changes with each start
-    std::string api;      // its URL
+    std::string process;                // changes with each start
+    std::string api;                    // its URL
     double time = 0;
     double clock_offset = 0;  // seconds; the caller sets it
     DiskReport disk;
@@ -72,9 +72,9 @@ struct NodeReport {
     }
 };
 BOOST_DESCRIBE_STRUCT(NodeReport, (),
-                      (cluster_version, process, api, time, clock_offset, disk, certificates, settings, overrides,
-                       edited, behind, trial, restore, vip, holds_vip, starts_at_boot,
-                       full_audit_disk, exposed))
+                      (cluster_version, process, api, time, clock_offset, disk, certificates,
+                       settings, overrides, edited, behind, trial, restore, vip, holds_vip,
+                       starts_at_boot, full_audit_disk, exposed))
 
 struct BackupReport {
     bool scheduled = true;

@@ -86,7 +86,8 @@ struct TestMember {
         replica = Replica::open(std::move(raft), *machine, {&time, &disk, &endpoint}).value();
         Node::Options options;
         options.lease_checkpoint_seconds = 5;
-        node = std::make_unique<Node>(std::make_unique<WorldTime>(world), *machine, *replica, options);
+        node =
+            std::make_unique<Node>(std::make_unique<WorldTime>(world), *machine, *replica, options);
     }
     ~TestMember() { replica.reset(); }
 
