@@ -205,7 +205,7 @@ def test_generated_files_are_current(scratch: pathlib.Path) -> None:
     root = scratch / "root"
     for name in ("api/facts", "tools/gen"):
         shutil.copytree(ROOT / name, root / name)
-    for name in ("api/proto", "apiserver/registry", "api/kinds", "api/schema/openapi"):
+    for name in ("api/proto", "apiserver/auth", "api/kinds", "api/schema/openapi"):
         (root / name).mkdir(parents=True)
     subprocess.run([root / "tools/gen/all"], check=True)
     files = {path: content for path, content in contents(root).items() if path.suffix in (".inc", ".proto")}

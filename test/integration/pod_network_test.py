@@ -115,7 +115,15 @@ def a_daemon_set_has_its_port_on_a_node_that_it_has_yet_to_reach() -> None:
     template["spec"] |= {"tolerations": [{"operator": "Exists"}]}
     body = {"metadata": {"name": "edge"}, "spec": {"selector": {"matchLabels": labels}, "template": template}}
     host.api.call("POST", "/apis/apps/v1/namespaces/default/daemonsets", body)
-    eventually("its pod waits", lambda: host.api.call("GET", f"{PODS}?labelSelector=app%3Dedge")["items"])
+    host.api.call("POST", "/api/v1/nodes", {"metadata": {"name": "reached"}})
+
+    def pods_for_that_node() -> list[Any]:
+        pods = host.api.call("GET", f"{PODS}?labelSelector=app%3Dedge")["items"]
+        return [pod["metadata"]["name"] for pod in pods if "reached" in str(pod["spec"]["affinity"])]
+
+    eventually("its pod waits", pods_for_that_node)
+    [name] = pods_for_that_node()
+    host.api.call("POST", f"{PODS}/{name}/binding", {"metadata": {"name": name}, "target": {"name": "reached"}})
     add_service("edge", 86, type="LoadBalancer")
     await_outcome("edge", "uses the port TCP/86")
 

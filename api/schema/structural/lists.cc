@@ -73,7 +73,7 @@ void check(const json::value& value, const Node* node, const Path& at, FieldErro
 bool same_list(const json::value& old, const json::array& a, const json::array& b,
                const Node* node) {
     if (a.size() != b.size()) return false;
-    if (node == nullptr || node->list_type != Node::ListType::kMap) return a == b;
+    if (node == nullptr || node->list_type != Node::ListType::kMap) return arrays_equal(a, b);
     const KeyIndex index(&old, *node);
     return std::all_of(a.begin(), a.end(), [&](const json::value& element) {
         const json::value* other = index.find(element);
