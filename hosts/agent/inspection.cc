@@ -12,6 +12,7 @@
 #include <set>
 
 #include "base/bytes.h"
+#include "base/cluster_version.h"
 #include "base/conditions.h"
 #include "base/file.h"
 #include "base/guarded.h"

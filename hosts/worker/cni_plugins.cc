@@ -28,12 +28,15 @@ std::vector<json::value> without_port_rules(const HostFacts& host) {
             ::if_nametoindex(string_at(one, "/result/interfaces/0/name").c_str()) != 0)
             out.push_back(std::move(one));
     }
-    if (out.empty()) return out;
-    const std::string rules =
-        run_tool({host.program("nft"), "list table ip cni_hostport"}).value_or("");
-    std::erase_if(out, [&](const json::value& one) {
-        return rules.find(string_at(one, "/containerId")) != rules.npos;
-    });
+    const auto drop_those_in = [&](std::vector<std::string> command) {
+        const std::string rules = out.empty() ? "" : run_tool(std::move(command)).value_or("");
+        std::erase_if(out, [&](const json::value& one) {
+            return rules.find(string_at(one, "/containerId")) != rules.npos;
+        });
+    };
+    drop_those_in({host.program("nft"), "list table ip cni_hostport"});
+    // Debian 12's portmap has only this backend.
+    drop_those_in({host.program("iptables"), "--wait", "-t", "nat", "-S", "CNI-HOSTPORT-DNAT"});
     return out;
 }
 
@@ -42,14 +45,14 @@ std::vector<json::value> without_port_rules(const HostFacts& host) {
 base::Result<json::value> call_cni_plugin(const HostFacts& host, const CniCall& call) {
     const std::string input = std::string(kWorkerRun) + "/cni.json";
     TRY_VOID(update_file(input, call.config));
-    const fs::path ipam = host.program("host-local"), nft = host.program("nft");
+    const fs::path ipam = host.program("host-local");
     TRY(const auto run, base::run_program({.command = {host.program(call.plugin)},
                                            .environment = {{"CNI_COMMAND", call.verb},
                                                            {"CNI_CONTAINERID", call.sandbox},
                                                            {"CNI_NETNS", call.netns},
                                                            {"CNI_IFNAME", "eth0"},
                                                            {"CNI_PATH", ipam.parent_path()},
-                                                           {"PATH", nft.parent_path()}},
+                                                           {"PATH", path_variable(host)}},
                                            .input = input},
                                           std::chrono::seconds(30)));
     auto result = api::parse_json(run.output).value_or(nullptr);
@@ -61,7 +64,7 @@ base::Result<json::value> call_cni_plugin(const HostFacts& host, const CniCall& 
 base::Status probe_host_ports(const HostFacts& host) {
     if (without_port_rules(host).empty()) return {};
     return base::unavailable(
-        "The table cni_hostport lacks the rules for a pod's hostPort. The worker adds them again.");
+        "The rules for a pod's hostPort are missing. The worker adds them again.");
 }
 
 base::Status restore_host_ports(const HostFacts& host) {

@@ -8,6 +8,7 @@
 #include "api/client/informer.h"
 #include "api/ip.h"
 #include "api/proto/networking_v1.pb.h"
+#include "base/blocking.h"
 #include "base/clock.h"
 #include "hosts/system/own_address.h"
 #include "hosts/system/remove_tree.h"

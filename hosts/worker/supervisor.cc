@@ -14,15 +14,6 @@ namespace tools {
 
 namespace {
 
-// For the programs that one runs: containerd its shim, kube-proxy nft, and flanneld iptables.
-std::string path_variable(const HostFacts& host) {
-    std::string out;
-    for (const char* name : {"containerd-shim-runc-v2", "nft", "iptables", "ip6tables"})
-        if (host.programs.contains(name))
-            out += fs::path(host.program(name)).parent_path().string() + ":";
-    return out + "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
-}
-
 std::string operators_drop_ins(const std::string& program) {
     return fmt::format("{}/{}.d", kWorkerDirectory, program);
 }
@@ -175,6 +166,14 @@ base::Status Supervisor::stop_node_programs() {
     for (const std::string name : kProgramNames)
         if (name != "coredns") TRY_VOID(stop(name));
     return {};
+}
+
+std::string path_variable(const HostFacts& host) {
+    std::string out;
+    for (const char* name : {"containerd-shim-runc-v2", "nft", "iptables", "ip6tables"})
+        if (host.programs.contains(name))
+            out += fs::path(host.program(name)).parent_path().string() + ":";
+    return out + "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
 }
 
 }  // namespace tools

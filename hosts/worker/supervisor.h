@@ -38,6 +38,8 @@ class Supervisor {
     std::map<std::string, SupervisedDaemon> daemons_;
 };
 
+// For the programs that one runs: containerd its shim, kube-proxy nft, and flanneld iptables.
+std::string path_variable(const HostFacts& host);
 // Changes whenever the file does, or a file below the directory.
 std::string stamp_of(const std::filesystem::path& path);
 // Creates its directory too. An unchanged file keeps its stamp.
