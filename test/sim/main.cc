@@ -53,18 +53,18 @@ void plant([[maybe_unused]] const std::string& name) {
 // simulator changes, an outdated entry only makes the search longer.
 std::uint64_t promising_seed(std::string_view bug) {
     static const std::map<std::string_view, std::uint64_t> kSeeds{
-        {"vote-not-synced", 3373},            {"stale-read-index", 3095},
-        {"learner-counts", 3205},             {"acknowledge-before-durable", 3537},
-        {"commit-old-term", 4823},            {"watch-loses-delete", 3035},
-        {"stalled-leader-revokes", 3468},     {"tail-cut-too-far", 3315},
-        {"snapshot-not-atomic", 3907},        {"vote-for-old-log", 3046},
-        {"aside-seen-early", 3125},           {"emptied-votes", 3278},
-        {"same-origin", 3115},                {"rolled-back-votes", 3245},
+        {"vote-not-synced", 3562},            {"stale-read-index", 3103},
+        {"learner-counts", 3205},             {"acknowledge-before-durable", 3722},
+        {"commit-old-term", 4965},            {"watch-loses-delete", 3035},
+        {"stalled-leader-revokes", 3488},     {"tail-cut-too-far", 3315},
+        {"snapshot-not-atomic", 4025},        {"vote-for-old-log", 3054},
+        {"aside-seen-early", 3194},           {"emptied-votes", 3278},
+        {"same-origin", 3228},                {"rolled-back-votes", 3317},
         {"election-starts-over", 3048},       {"read-starts-over", 3032},
-        {"control-behind-bulk", 3032},        {"state-takes-log", 3581},
-        {"unnamed-terms", 3602},              {"commits-ignored", 3982},
-        {"repair-counts-itself", 9901},       {"repair-unconfirmed", 3094},
-        {"lease-by-own-setting", 3919},       {"promise-forgotten", 6918}};
+        {"control-behind-bulk", 3040},        {"state-takes-log", 3597},
+        {"unnamed-terms", 3890},              {"commits-ignored", 4443},
+        {"repair-counts-itself", 16681},      {"repair-unconfirmed", 3122},
+        {"lease-by-own-setting", 3983},       {"promise-forgotten", 7628}};
     const auto found = kSeeds.find(bug);
     return found != kSeeds.end() ? found->second : 3001;
 }
