@@ -11,6 +11,7 @@
 #include "api/proto/core_v1_node.pb.h"
 #include "api/proto/core_v1_pod.pb.h"
 #include "api/proto/core_v1_service.pb.h"
+#include "api/v1.h"
 
 namespace api {
 

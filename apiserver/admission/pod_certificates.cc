@@ -9,6 +9,7 @@
 #include "api/proto/core_v1_config.pb.h"
 #include "api/proto/core_v1_node.pb.h"
 #include "api/proto/core_v1_pod.pb.h"
+#include "api/status.h"
 #include "apiserver/admission/plugin.h"
 #include "apiserver/auth/authorizer.h"
 

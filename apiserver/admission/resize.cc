@@ -6,6 +6,7 @@
 #include "api/pod.h"
 #include "api/proto/core_v1_node.pb.h"
 #include "api/proto/core_v1_pod.pb.h"
+#include "api/status.h"
 #include "api/util.h"
 #include "apiserver/admission/plugin.h"
 #include "api/kinds/core/pod_usage.h"

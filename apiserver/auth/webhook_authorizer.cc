@@ -3,6 +3,7 @@
 #include <boost/json.hpp>
 
 #include "api/proto/authorization_v1.pb.h"
+#include "api/selector.h"
 #include "apiserver/config/config_file.h"
 #include "base/conditions.h"
 #include "base/log.h"

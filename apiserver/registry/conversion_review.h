@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "api/object.h"
+#include "base/result.h"
 
 namespace apiserver {
 

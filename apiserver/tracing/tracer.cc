@@ -8,6 +8,7 @@
 
 #include "api/codec/wire.h"
 #include "api/codec/yaml_file.h"
+#include "apiserver/audit/trail.h"
 #include "apiserver/config/config_file.h"
 #include "apiserver/config/files.pb.h"
 #include "apiserver/config/server_id.h"

@@ -10,6 +10,7 @@
 #include "api/codec/scalars.h"
 #include "api/codec/yaml.h"
 #include "api/patch/patch.h"
+#include "api/proto/core_v1_pod.pb.h"
 #include "api/status.h"
 #include "api/util.h"
 #include "base/clock.h"
