@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <array>
 
+#include "api/proto/core_v1_service.pb.h"
 #include "controllers/pod_util.h"
 
 namespace simulate {
