@@ -200,9 +200,13 @@ base::Result<Spec> read_overrides(const std::string& directory) {
 base::Status check_spec_files(const Spec& spec) {
     for (const auto& [key, values] : files_of(spec)) {
         const std::string text = comma_separated(values);
+        // One that nothing names may have left the manifests.
+        const bool is_named = std::ranges::any_of(spec, [name = key](const auto& other) {
+            return comma_separated(other.second).find(name) != std::string::npos;
+        });
         if (is_manifest(spec, key))
             TRY_VOID(api::read_yaml_documents(text, key));
-        else if (is_yaml_file(text))
+        else if (is_named && is_yaml_file(text))
             TRY_VOID(api::read_yaml_file(text, key, {.keeps_text = true}));
     }
     const std::string admission = spec_file(spec, "admission-control-config-file");

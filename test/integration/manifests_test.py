@@ -62,6 +62,9 @@ def a_change_of_manifests_restarts_no_server() -> None:
         f"spec: {{group: a.test, scope: Namespaced, names: {names}, versions: [{version}]}}}}",
     )
     eventually("the others follow", lambda: a.kubectl("get", "-n=new", "widget/w", "configmap/c"), pause=0.5)
+    unnamed = spec_with("a: 1", "b: 2")
+    unnamed.write_text(unnamed.read_text().replace("manifests: $FILES/m\n", ""))
+    a.coxctl("config", "apply", "--dry-run", unnamed)
     apply()
     equal((len(before), starts()), (2, before))
     contains(a.coxctl("config", "diff", spec_with()), "Changes to the specification")
