@@ -6,8 +6,6 @@ project('coxswain', 'cpp',
     'cpp_std=c++20',
     'optimization=2',
     'debug=false',
-    # The few units of a joined build would not repay a header for each target.
-    'b_pch=false',
     'b_lundef=false',
     'warning_level=2',
     'werror=true',
@@ -21,7 +19,7 @@ add_project_arguments(
   cpp.get_supported_arguments([
     '-Wconversion', '-Wno-sign-conversion', '-Wnon-virtual-dtor', '-Woverloaded-virtual',
     '-Wno-missing-field-initializers',
-    # Every build has the same warnings. This one, like -Wshadow, would take the other files of a joined unit for headers.
+    # Every build has the same warnings. This one, like -Wshadow, would take the other files of a joined unit (tools/dev) for headers.
     '-Wno-subobject-linkage',
     # GCC 12 reports these inside coroutine frames and inlined std:: code where nothing is wrong.
     '-Wno-mismatched-new-delete', '-Wno-maybe-uninitialized', '-Wno-stringop-overflow',
@@ -218,17 +216,6 @@ inc_root = include_directories('.')
 python = find_program('/usr/bin/python3', version: '>=3.11', native: true, required: false)
 if not python.found()
   python = find_program('python3', native: true)
-endif
-
-# Meson warns that version 2 will reject the units, because they are in the build directory.
-joined = get_option('joined') and not meson.is_subproject() and meson.version().version_compare('<2')
-# Each unit parses its headers and optimizes their inline functions again, so a few large units cost least.
-join = [python, files('tools/join_sources.py'), meson.project_build_root(), '14000']
-# An older Meson names an object after an absolute path, so ccache would miss in another checkout. 1.12 misplaces a relative one.
-join += meson.version().version_compare('<1.8') ? 'relative' : 'absolute'
-if joined
-  # The programs can then share the libraries' precompiled headers (tools/run_compiler).
-  add_project_arguments(get_option('b_staticpic') ? '-fPIC' : [], language: 'cpp')
 endif
 
 subdir('base')

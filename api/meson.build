@@ -9,10 +9,8 @@ sources = files(
   'quantity.cc', 'references.cc', 'release.cc', 'scheme.cc', 'selector.cc', 'service_account.cc', 'status.cc', 'util.cc', 'codec/canonical.cc', 'codec/decode.cc',
   'codec/duplicates.cc', 'codec/encode.cc', 'codec/envelope.cc', 'codec/equal.cc', 'codec/field_access.cc', 'codec/proto_files.cc', 'codec/reader.cc', 'codec/scalars.cc',
   'codec/text.cc', 'codec/types.cc', 'codec/value.cc', 'codec/wire.cc', 'codec/yaml.cc', 'codec/yaml_file.cc', 'codec/yaml_text.cc', 'patch/json_patch.cc', 'patch/scope.cc', 'patch/strategic.cc',
-  'codec/projection.cc', 'codec/raw_json.cc', 'codec/scan.cc', 'beta_json.cc', 'url.cc')
-api_lib = static_library('api', joined ? run_command(join, sources, check: true).stdout().strip().split('\n') : sources,
-  # Apart, because only this may call the library's comparison.
-  'codec/json_equal.cc',
+  'codec/json_equal.cc', 'codec/projection.cc', 'codec/raw_json.cc', 'codec/scan.cc', 'beta_json.cc', 'url.cc')
+api_lib = static_library('api', sources,
   cpp_pch: 'pch/objects_pch.h', cpp_args: untraced,
   dependencies: [base_dep, api_proto_dep, dep_json, dep_libyaml])
 api_dep = declare_dependency(link_with: api_lib,

@@ -42,7 +42,7 @@ sources += files(
   'request/waiter.cc', 'external/egress.cc', 'registry/identity_lease.cc', 'proxy/local_api_services.cc', 'admission/toleration_restriction.cc', 'admission/node_selector.cc',
   'config/reload_metrics.cc', 'config/server_id.cc', 'external/match_conditions.cc', 'admission/static_manifests.cc', 'auth/external_signer.cc', 'tracing/tracer.cc',
   'admission/published_ports.cc', 'http/pod_network.cc')
-apiserver_lib = static_library('apiserver', joined ? run_command(join, sources, check: true).stdout().strip().split('\n') : sources,
+apiserver_lib = static_library('apiserver', sources,
   audit_policy[1], config_files[1], encryption_messages[1], signer_messages[1], otlp_messages[1],
   cpp_pch: 'pch/apiserver_pch.h', cpp_args: untraced,
   link_with: [audit_proto_lib, config_proto_lib, encryption_proto_lib, signer_proto_lib, otlp_proto_lib, secretbox_lib],

@@ -1,18 +1,9 @@
 # base: what every room may use. Knows nothing of the others.
 sources = files(
   'account.cc', 'activity.cc', 'asio_impl.cc', 'bytes.cc', 'cgroup.cc', 'clock.cc', 'coro.cc', 'duration.cc', 'error.cc', 'file.cc', 'index_set.cc', 'jws.cc', 'log.cc', 'loop.cc', 'metrics.cc', 'planted.cc',
-  'memory.cc', 'ports.cc', 'program.cc', 'random.cc', 'seal.cc', 'sha256.cc', 'sync.cc', 'thread.cc', 'virtual_time.cc')
-base_lib = static_library('base', joined ? run_command(join, sources, check: true).stdout().strip().split('\n') : sources,
-  # Apart, so that users of the libraries need no Abseil.
-  'schedule.cc', 'time_zone.cc',
-  # Apart, because a joined unit would include the headers of every architecture.
-  'crc32c.cc',
-  # Apart, because only these need OpenSSL's X.509 headers.
-  'pem.cc', 'x509.cc',
-  # Apart, because each new condition changes it.
-  'conditions.cc',
-  # Only the programs use these.
-  'huge_pages.cc', 'overload.cc', 'text_file.cc',
+  'memory.cc', 'ports.cc', 'program.cc', 'random.cc', 'seal.cc', 'sha256.cc', 'sync.cc', 'thread.cc', 'virtual_time.cc',
+  'schedule.cc', 'time_zone.cc', 'crc32c.cc', 'pem.cc', 'x509.cc', 'conditions.cc', 'huge_pages.cc', 'overload.cc', 'text_file.cc')
+base_lib = static_library('base', sources,
   is_static ? 'fmt_impl.cc' : [],
   include_directories: inc_root,
   override_options: hot, dependencies: [dep_absl_time, dep_boost, dep_openssl, dep_spdlog, dep_fmt, dep_threads])

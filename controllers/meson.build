@@ -21,7 +21,7 @@ sources = files(
   'workloads/owner_scale.cc', 'workloads/pods_to_delete.cc', 'workloads/replicas.cc', 'workloads/replicaset.cc', 'workloads/revisions.cc',
   'workloads/rollout.cc', 'workloads/scale_targets.cc', 'workloads/stateful_plan.cc', 'workloads/statefulset.cc',
   'workloads/ttl_after_finished.cc')
-controllers_lib = static_library('controllers', joined ? run_command(join, sources, check: true).stdout().strip().split('\n') : sources,
+controllers_lib = static_library('controllers', sources,
   cpp_pch: '../api/client/pch/client_pch.h',
   dependencies: [client_dep, kinds_dep])
 controllers_dep = declare_dependency(link_with: controllers_lib, dependencies: [client_dep, kinds_dep])

@@ -16,7 +16,7 @@ subdir('objects')
 subdir('worker')
 subdir('backup')
 subdir('agent')
-hosts_lib = static_library('hosts', joined ? run_command(join, sources, check: true).stdout().strip().split('\n') : sources,
+hosts_lib = static_library('hosts', sources,
   link_with: secretbox_lib, override_options: small, dependencies: [used, private])
 hosts_dep = declare_dependency(link_with: hosts_lib, dependencies: used)
 
@@ -28,6 +28,6 @@ subdir('local')
 subdir('operations')
 subdir('migration')
 subdir('setup')
-host_commands_lib = static_library('host_commands', joined ? run_command(join, sources, check: true).stdout().strip().split('\n') : sources,
+host_commands_lib = static_library('host_commands', sources,
   override_options: small, dependencies: [hosts_dep, private])
 host_commands_dep = declare_dependency(link_with: host_commands_lib, dependencies: hosts_dep)

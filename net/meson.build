@@ -10,7 +10,7 @@ sources = files(
   'server_h1.cc', 'server_h2.cc', 'spdy.cc', 'spdy_session.cc',
   'tls_context.cc', 'tls_files.cc', 'tls_session.cc', 'transport.cc', 'tunnel.cc',
   'websocket.cc', 'accept_failures.cc', 'certificate_names.cc', 'chain_verifier.cc')
-net_lib = static_library('net', joined ? run_command(join, sources, check: true).stdout().strip().split('\n') : sources,
+net_lib = static_library('net', sources,
   cpp_pch: 'pch/net_pch.h', cpp_args: net_args,
   dependencies: [base_dep, dep_nghttp2, dependency('zlib', include_type: 'system')])
 deflate_lib = with_programs ? static_library('deflate', 'deflate.cc', dependencies: [base_dep, dep_isal]) : []

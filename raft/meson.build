@@ -1,16 +1,15 @@
 # raft/core is pure: base and the standard library only.
-sources = files(
+raft_core_sources = files(
   'core/commits.cc', 'core/config.cc', 'core/core.cc', 'core/election.cc', 'core/lease.cc', 'core/log.cc', 'core/membership.cc', 'core/message.cc', 'core/priority.cc', 'core/space.cc', 'core/state.cc',
   'core/origin.cc', 'core/read.cc', 'core/repair.cc', 'core/replication.cc')
-raft_core_units = joined ? files(run_command(join, sources, check: true).stdout().strip().split('\n')) : sources
-raft_core_lib = static_library('raft_core', raft_core_units,
+raft_core_lib = static_library('raft_core', raft_core_sources,
   include_directories: inc_root, override_options: hot, dependencies: [base_dep])
 raft_core_dep = declare_dependency(link_with: raft_core_lib, include_directories: inc_root,
   dependencies: [base_dep])
 
 sources = files(
   'wal/posix_disk.cc', 'wal/record.cc', 'wal/recovery.cc', 'wal/reserve_files.cc', 'wal/spare_file.cc', 'wal/vote_file.cc', 'wal/wal.cc')
-raft_wal_lib = static_library('raft_wal', joined ? run_command(join, sources, check: true).stdout().strip().split('\n') : sources,
+raft_wal_lib = static_library('raft_wal', sources,
   include_directories: inc_root, override_options: hot, dependencies: [raft_core_dep])
 raft_wal_dep = declare_dependency(link_with: raft_wal_lib, dependencies: [raft_core_dep])
 
@@ -20,7 +19,7 @@ raft_wire_dep = declare_dependency(link_with: raft_wire_lib, dependencies: [raft
 
 sources = files(
   'transport/inbound.cc', 'transport/inquiry.cc', 'transport/links.cc', 'transport/snapshot_stream.cc', 'transport/tcp_peers.cc')
-raft_transport_lib = static_library('raft_transport', joined ? run_command(join, sources, check: true).stdout().strip().split('\n') : sources,
+raft_transport_lib = static_library('raft_transport', sources,
   include_directories: inc_root, dependencies: [raft_wire_dep, net_dep])
 raft_transport_dep = declare_dependency(link_with: raft_transport_lib, dependencies: [raft_wire_dep, net_dep])
 

@@ -19,7 +19,7 @@ sources = files(
   'plugins/node_resources_fit.cc', 'plugins/node_unschedulable.cc', 'plugins/node_volume_limits.cc', 'plugins/owners.cc', 'plugins/plugins.cc',
   'plugins/pod_affinity.cc', 'plugins/taint_toleration.cc', 'plugins/topology_spread.cc', 'plugins/volume_binding.cc', 'plugins/volume_restrictions.cc',
   'plugins/volume_zone.cc')
-scheduler_lib = static_library('scheduler', joined ? run_command(join, sources, check: true).stdout().strip().split('\n') : sources,
+scheduler_lib = static_library('scheduler', sources,
   scheduler_configuration[1],
   cpp_pch: 'pch/scheduler_pch.h',
   link_with: scheduler_proto_lib,

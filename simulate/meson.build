@@ -14,9 +14,9 @@ sources = files(
   'simulation.cc', 'size.cc', 'steps.cc', 'world.cc', 'input/objectives.cc', 'model/autoscaling.cc', 'model/groups.cc',
   'model/traits.cc', 'model/webhooks.cc', 'report/assessment.cc', 'model/finding.cc', 'report/floors.cc', 'fixture.cc',
   'input/kustomization.cc', 'model/custom_workloads.cc', 'model/default_cluster.cc', 'model/worst_placement.cc',
-  'report/coverage.cc', 'fewest_cures.cc')
+  'report/coverage.cc', 'report/report.cc', 'fewest_cures.cc')
 simulate_deps = [simulate_store_dep, apiserver_dep, controllers_dep, hollow_nodes_dep, kv_backup_dep, dep_re2,
   dependency('zlib', include_type: 'system')]
-simulate_lib = static_library('simulate', joined ? run_command(join, sources, check: true).stdout().strip().split('\n') : sources,
-  'report/report.cc', report_page, override_options: cold, dependencies: simulate_deps)
+simulate_lib = static_library('simulate', sources,
+  report_page, override_options: cold, dependencies: simulate_deps)
 simulate_dep = declare_dependency(link_with: simulate_lib, dependencies: simulate_deps)

@@ -1,17 +1,12 @@
-#!/usr/bin/env python3
-"""Joins a library's source files into a few units, so that their headers and templates are compiled a few times only. Meson runs it (-Djoined=true).
-
-    join_sources.py BUILD-DIR LINES relative|absolute FILE…      prints the units, one a line; a unit is full at LINES lines
+"""Decides which source files can be joined into one unit, so that their headers and templates are compiled a few times only.
 
 Files have private helpers of the same names. In Meson's own unity builds these clash, or one file calls another's overload. Here a file follows another
 only if it uses no name that the other keeps to itself; where it is safe, a macro gives such a name a number. Declarations are found by their format: they
 begin in the first column.
 """
 import functools
-import os
 import pathlib
 import re
-import sys
 
 ROOT = pathlib.Path(__file__).resolve().parents[1]
 NO_CODE = re.compile(r'''//[^\n]*|R"(\w*)\(.*?\)\1"|"(?:\\.|[^"\\\n])*"|'(?:\\.|[^'\\])\'''', re.S)
@@ -106,20 +101,3 @@ def units_of(files, most_lines):
         else:
             units.append([file])
     return units
-
-
-def main(build, most_lines, style, *paths):
-    files = [(Generated if path.endswith(".proto") else read)(pathlib.Path(path).resolve()) for path in paths]
-    for unit in units_of(files, int(most_lines)):
-        text = "\n".join(lines_of(unit)) + "\n"
-        # Not after a helper of tests: several programs have those.
-        name = next((f.name for f in unit if f.name.stem.endswith("_test")), unit[0].name)
-        out = pathlib.Path(build, "joined", "_".join(name.parts))
-        out.parent.mkdir(exist_ok=True)
-        if not out.exists() or out.read_text() != text:
-            out.write_text(text)
-        print(os.path.relpath(out) if style == "relative" and out.is_relative_to(ROOT) else out)
-
-
-if __name__ == "__main__":
-    main(*sys.argv[1:])

@@ -6,13 +6,13 @@ optimized_templates = hot.length() == 0 ? [] : static_library('optimized_templat
 sources = files(
   'coxswain/auto_tls.cc', 'coxswain/config.cc', 'coxswain/config_checks.cc', 'coxswain/flags.cc', 'coxswain/metric_settings.cc',
   'coxswain/upstream_program.cc', 'coxswain/etcd_program.cc', 'coxswain/etcd_config_file.cc')
-flags_lib = static_library('flags', joined ? run_command(join, sources, check: true).stdout().strip().split('\n') : sources,
+flags_lib = static_library('flags', sources,
   override_options: small, dependencies: [hosts_dep, dep_cli])
 sources = files(
   'coxswain/api_role.cc', 'coxswain/balancer_support.cc', 'coxswain/certificate_signer.cc', 'coxswain/control_role.cc', 'coxswain/coxswain.cc',
   'coxswain/host_role.cc', 'coxswain/role_listener.cc',
   'coxswain/simulate_command.cc', 'coxswain/store_role.cc', 'coxswain/forced_cluster.cc', 'coxswain/check_config.cc', 'coxswain/validate_objects.cc')
-coxswain_exe = executable('coxswain', joined ? run_command(join, sources, check: true).stdout().strip().split('\n') : sources,
+coxswain_exe = executable('coxswain', sources,
   install: true, objects: optimized_templates, link_with: [flags_lib, describe_lib, crash_lib],
   # Aligned, so that the code can be in huge pages (base/huge_pages.h).
   link_args: '-Wl,-z,max-page-size=0x200000',
@@ -23,7 +23,7 @@ sources = files(
   'coxctl/bench/command.cc', 'coxctl/bench/load.cc', 'coxctl/bench/report.cc',
   'coxctl/chaos/chaos.cc', 'coxctl/chaos/command.cc', 'coxctl/chaos/counters.cc', 'coxctl/chaos/deployment.cc', 'coxctl/chaos/workload.cc',
   'coxctl/top/sample.cc', 'coxctl/top/sampler.cc', 'coxctl/top/terminal.cc', 'coxctl/top/top.cc', 'coxctl/top/view.cc')
-load_lib = static_library('coxctl_load', joined ? run_command(join, sources, check: true).stdout().strip().split('\n') : sources,
+load_lib = static_library('coxctl_load', sources,
   override_options: small, dependencies: [dep_cli, host_commands_dep, kv_history_clients_dep])
 
 sources = files(
@@ -37,7 +37,7 @@ sources += files(
   'coxctl/auth_commands.cc', 'coxctl/command_line.cc', 'coxctl/etcdctl_format.cc', 'coxctl/lease_commands.cc', 'coxctl/lock_command.cc',
   'coxctl/output.cc', 'coxctl/responses.cc', 'coxctl/store_connection.cc', 'coxctl/stored_value.cc', 'coxctl/txn_command.cc',
   'coxctl/watch_command.cc', 'coxctl/doctor_command.cc', 'coxctl/completion.cc', 'coxctl/deletion_guard.cc', 'coxctl/key_operation.cc', 'coxctl/txn_text.cc')
-coxctl_exe = executable('coxctl', joined ? run_command(join, sources, check: true).stdout().strip().split('\n') : sources,
+coxctl_exe = executable('coxctl', sources,
   install: true, objects: optimized_templates, link_with: [describe_lib, load_lib], override_options: small,
   dependencies: [program_dep, dep_cli, host_commands_dep, scheduler_dep])
 alias_target('bin', coxswain_exe, coxctl_exe)

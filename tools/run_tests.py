@@ -56,8 +56,6 @@ def parts_of(file: pathlib.Path) -> list[Part]:
 
 def sources_of(target: dict[str, Any]) -> list[pathlib.Path]:
     found = [pathlib.Path(name).resolve() for group in target["target_sources"] for name in group.get("sources", [])]
-    for unit in [file for file in found if "joined" in file.parts]:
-        found += [ROOT / name for name in re.findall(r'#include "(.*\.cc)"', unit.read_text())]
     return [file for file in found if file.is_relative_to(ROOT / "test")]
 
 

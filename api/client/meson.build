@@ -4,7 +4,7 @@ sources = files(
   'object_cache.cc', 'service_account_tokens.cc', 'workqueue.cc', 'write_barrier.cc', 'client_metrics.cc', 'workqueue_metrics.cc',
   'diagnostics/component_server.cc', 'diagnostics/delegated_auth.cc', 'diagnostics/pages.cc', 'diagnostics/scrape.cc',
   'diagnostics/status_json.cc')
-client_lib = static_library('client', joined ? run_command(join, sources, check: true).stdout().strip().split('\n') : sources,
+client_lib = static_library('client', sources,
   cpp_pch: 'pch/client_pch.h',
   dependencies: [api_dep, net_dep])
 client_dep = declare_dependency(link_with: [client_lib, version_lib], dependencies: [api_dep, net_dep])

@@ -13,7 +13,7 @@ sources = files(
   'core/pods.cc', 'core/probes.cc', 'core/qos_class.cc', 'core/quota_usage.cc', 'core/quotas.cc', 'core/resources.cc', 'core/security.cc',
   'core/service_addresses.cc', 'core/services.cc', 'core/signer_name.cc', 'core/volume_files.cc', 'core/volume_vendors.cc', 'core/volume_warnings.cc',
   'core/volumes.cc', 'core/windows.cc', 'status_metadata.cc', 'empty_lists.cc')
-kinds_lib = static_library('kinds', joined ? run_command(join, sources, check: true).stdout().strip().split('\n') : sources,
+kinds_lib = static_library('kinds', sources,
   cpp_pch: 'pch/kinds_pch.h', cpp_args: untraced,
   dependencies: [schema_dep])
 kinds_dep = declare_dependency(link_with: kinds_lib, dependencies: [schema_dep])

@@ -62,11 +62,6 @@ foreach name : api_proto_names
   api_proto_sources += target
   api_proto_headers += target[1]
 endforeach
-api_proto_targets = api_proto_sources
-# The files of later versions of protoc have private names in common.
-if joined and dep_protobuf.version().startswith('3.21.')
-  api_proto_sources = run_command(join, api_proto_files, check: true).stdout().strip().split('\n') + api_proto_headers
-endif
 api_proto_lib = static_library('api_proto', api_proto_sources,
   cpp_pch: 'pch/proto_pch.h',
   include_directories: inc_root, dependencies: [dep_protobuf],

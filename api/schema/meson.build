@@ -22,7 +22,7 @@ sources = files(
   'structural/lists.cc', 'structural/merge_type.cc', 'structural/node.cc', 'structural/numbers.cc', 'structural/openapi.cc', 'structural/prune.cc',
   'structural/rule_cost.cc', 'structural/rule_run.cc', 'structural/rules.cc', 'structural/scale.cc', 'structural/schema.cc', 'structural/structure.cc',
   'structural/values.cc', 'openapi/annotate.cc', 'openapi/documents.cc', 'pattern/alphabet.cc', 'pattern/char_set.cc', 'pattern/syntax.cc')
-schema_lib = static_library('schema', joined ? run_command(join, sources, check: true).stdout().strip().split('\n') : sources,
+schema_lib = static_library('schema', sources,
   cpp_pch: '../pch/objects_pch.h',
   dependencies: [api_dep, dep_re2, dep_openssl])
 schema_dep = declare_dependency(link_with: schema_lib, dependencies: [api_dep, dep_re2, dep_openssl])

@@ -1,6 +1,6 @@
 sources = files(
   'apply.cc', 'calls.cc', 'errors.cc', 'member_codec.cc', 'opening.cc', 'proposals.cc', 'reads.cc', 'replica.cc', 'snapshots.cc', 'ticks.cc')
-kv_replica_lib = static_library('kvstore_replica', joined ? run_command(join, sources, check: true).stdout().strip().split('\n') : sources,
+kv_replica_lib = static_library('kvstore_replica', sources,
   include_directories: inc_root, override_options: hot, dependencies: [raft_wal_dep])
 kv_replica_dep = declare_dependency(link_with: kv_replica_lib, dependencies: [raft_wal_dep])
 

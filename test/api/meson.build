@@ -1,7 +1,7 @@
 sources = files(
   'all_messages.cc', 'cron_schedule_test.cc', 'equal_test.cc', 'field_access_test.cc', 'json_test.cc', 'patch_test.cc', 'pod_test.cc', 'proto_table_test.cc', 'quantity_test.cc', 'selector_test.cc', 'status_test.cc',
   'scan_test.cc', 'time_test.cc', 'yaml_test.cc')
-api_test = executable('api_test', joined ? run_command(join, sources, check: true).stdout().strip().split('\n') : sources,
+api_test = executable('api_test', sources,
   cpp_pch: '../../api/pch/objects_pch.h',
   link_with: source_root_lib,
   dependencies: [api_dep, dep_gtest])

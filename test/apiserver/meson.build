@@ -5,7 +5,7 @@ sources = files(
   'cache_set_test.cc', 'definitions_test.cc', 'impersonation_test.cc', 'mutating_policy_test.cc',
   'node_authorizer_test.cc', 'policy_test.cc', 'proxy_test.cc', 'rbac_test.cc', 'registry_test.cc', 'field_managers_test.cc', 'request_info_test.cc', 'selection_test.cc',
   'contention_test.cc', 'round_trips_test.cc', 'service_addresses_test.cc', 'store_probe_test.cc', 'stored_object_test.cc', 'token_file_test.cc', 'tokens_test.cc', 'watch_test.cc', 'write_filter_test.cc')
-apiserver_test = executable('apiserver_test', joined ? run_command(join, sources, check: true).stdout().strip().split('\n') : sources,
+apiserver_test = executable('apiserver_test', sources,
   encryption_messages[1],
   cpp_pch: '../../apiserver/pch/apiserver_pch.h',
   link_with: source_root_lib, dependencies: [apiserver_dep, dep_gtest])

@@ -2,7 +2,7 @@
 sources = files(
   'agents.cc', 'cluster.cc', 'convergence.cc', 'data_invariants.cc', 'faults.cc', 'knowledge.cc', 'main.cc', 'mutate.cc', 'state.cc', 'story.cc', 'user.cc',
   'workload_invariants.cc')
-cluster_sim = executable('cluster_sim', joined ? run_command(join, sources, check: true).stdout().strip().split('\n') : sources,
+cluster_sim = executable('cluster_sim', sources,
   link_with: source_root_lib,
   override_options: cold, dependencies: [apiserver_dep, controllers_dep, scheduler_dep, simulate_store_dep, dep_jemalloc])
 stories = run_command('sh', '-c', 'ls stories/*.yaml', check: true).stdout().split()

@@ -1,5 +1,5 @@
 sources = files('hollow_kubelet_test.cc', 'hollow_nodes_test.cc', 'hollow_pods_test.cc')
-hollow_nodes_test = executable('hollow_nodes_test', joined ? run_command(join, sources, check: true).stdout().strip().split('\n') : sources,
+hollow_nodes_test = executable('hollow_nodes_test', sources,
   cpp_pch: '../../api/client/pch/client_pch.h',
   dependencies: [hollow_nodes_dep, controllers_dep, scheduler_dep, memory_api_dep, dep_gtest])
 stages_test = executable('stages_test', 'stages_test.cc', dependencies: [hollow_nodes_dep, dep_gtest])

@@ -2,13 +2,13 @@ sources = files(
   'database_test.cc', 'mvcc_test.cc', 'compaction_test.cc', 'pacer_test.cc', 'range_reader_test.cc', 'recent_reads_test.cc', 'shared_ranges_test.cc', 'watch_hub_test.cc', 'lessor_test.cc',
   'auth_state_test.cc', 'alarms_test.cc', 'auto_compactor_test.cc', 'member_checks_test.cc', 'snapshot_parser_test.cc', 'catalogue_test.cc',
   'tables_env_test.cc', 'space_test.cc', 'interval_tree_test.cc', 'shared_compaction_test.cc', 'key_order_test.cc', 'key_counts_test.cc')
-kvstore_core_test = executable('kvstore_core_test', joined ? run_command(join, sources, check: true).stdout().strip().split('\n') : sources,
+kvstore_core_test = executable('kvstore_core_test', sources,
   dependencies: [kv_core_dep, dep_leveldb, dep_gtest])
 test('kvstore_core', kvstore_core_test, suite: 'unit', protocol: 'gtest', timeout: 180)
 sources = files(
   'machine_aside_test.cc', 'machine_auth_test.cc', 'machine_format_test.cc', 'machine_install_test.cc', 'machine_leases_test.cc', 'machine_responses_test.cc', 'json_codec_test.cc',
   'hash_check_test.cc', 'kine_test.cc', 'remote_client_test.cc', 'state_guard_test.cc', 'tokens_test.cc')
-kvstore_server_test = executable('kvstore_server_test', joined ? run_command(join, sources, check: true).stdout().strip().split('\n') : sources,
+kvstore_server_test = executable('kvstore_server_test', sources,
   dependencies: [kv_server_dep, kv_node_dep, kv_host_dep, dep_gtest])
 test('kvstore_server', kvstore_server_test, suite: 'unit', protocol: 'gtest', timeout: 180)
 kvstore_renewals_test = executable('kvstore_renewals_test', 'renewals_test.cc', files('../sim/sim_disk.cc', '../sim/sim_net.cc', '../sim/world.cc'),

@@ -2,7 +2,7 @@
 sources = files(
   'clients.cc', 'cluster.cc', 'data_loss.cc', 'faults.cc', 'host.cc', 'journal.cc', 'judge.cc', 'lease_clients.cc', 'main.cc', 'progress.cc', 'reference.cc', 'sim_disk.cc', 'sim_env.cc',
   'sim_fs.cc', 'sim_net.cc', 'storms.cc', 'watchers.cc', 'world.cc')
-sim_exe = executable('sim', joined ? run_command(join, sources, check: true).stdout().strip().split('\n') : sources,
+sim_exe = executable('sim', sources,
   '../support/fault_model.cc',
   cpp_pch: 'pch/sim_pch.h',
   override_options: hot, dependencies: [kv_node_dep, kv_replica_dep, raft_wire_dep, kv_history_dep, dep_jemalloc])

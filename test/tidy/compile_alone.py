@@ -60,7 +60,7 @@ def errors_unless_passed(build: pathlib.Path, command: list[str], file: pathlib.
 
 def main():
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("build", type=pathlib.Path, help="a build with -Djoined=false, and its generated headers")
+    parser.add_argument("build", type=pathlib.Path, help="a build without precompiled headers, and its generated headers")
     parser.add_argument("since", nargs="?", help="check all files that changed since this commit")
     options = parser.parse_args()
     build = options.build.resolve()

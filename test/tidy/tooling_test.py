@@ -38,7 +38,7 @@ def gcc_12_is_rejected_with_the_command_to_use() -> None:
     code, output = run("meson", "setup", scratch() + "/gcc", SOURCE, env={"CXX": "g++-12"}, check=False, timeout=200)
     equal(code, 1)
     cure = output.split("miscompiles the coroutines of the programs. Run: ")[1].splitlines()[0]
-    run("sh", "-c", cure + " -Djoined=false -Dtests=disabled", cwd=SOURCE, timeout=200)
+    run("sh", "-c", cure + " -Dtests=disabled", cwd=SOURCE, timeout=200)
 
 
 def a_missing_tool_skips_what_depends_on_it() -> None:

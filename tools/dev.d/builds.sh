@@ -7,36 +7,41 @@ PROFILE=""  # of PGO=1, once release has trained it
 configure() {
     local dir=$1 options
     local sanitizers=("-Db_sanitize=address,undefined" -Dplanted_bugs=true -Dfuzz=true)
-    # The builds that CI compiles in full, build and build-asan, report the warnings.
-    local quickly="-Dcpp_args=-w ${CXXFLAGS:-}"
+    # With the libraries' -fPIC, the programs share their precompiled headers (tools/run_compiler).
+    # The builds that CI compiles in full, build and build-asan, report the warnings, so others have -w.
+    local flags=-fPIC
     case $dir in
         # conda-forge has only shared libraries.
         build) options=(-Dtests=disabled)
             [ -n "$CONDA" ] || options=(-Dprefer_static=true -Dopenssl="$(own_libraries)/openssl" -Disal="$(own_libraries)/libisal" ${PROFILE:+"-Dpgo=$PROFILE"}) ;;
         # Of up and test.
-        build-quick) options=(-Doptimization=0 -Db_staticpic=false) ;;
-        build-dev) options=(-Doptimization=0 -Djoined=false -Db_pch=true) ;;
-        build-lint) options=(-Doptimization=0 -Djoined=false) ;;
+        build-quick) options=(-Doptimization=0 -Db_staticpic=false) flags="" ;;
+        build-dev) options=(-Doptimization=0) flags="" ;;
+        build-lint) options=(-Doptimization=0) ;;
         build-asan) options=(-Doptimization=0 "${sanitizers[@]}") ;;
-        build-tsan) options=(-Doptimization=0 -Db_sanitize=thread "$quickly") ;;
-        build-races) options=(-Doptimization=1 -Db_sanitize=thread "$quickly -g1") ;;
+        build-tsan) options=(-Doptimization=0 -Db_sanitize=thread) flags+=" -w" ;;
+        build-races) options=(-Doptimization=1 -Db_sanitize=thread) flags+=" -w -g1" ;;
         # Tracing comparisons does not help a grammar.
-        build-fuzz) options=(-Doptimization=1 "${sanitizers[@]}" "$quickly -g1 -fno-sanitize-coverage=trace-cmp") ;;
+        build-fuzz) options=(-Doptimization=1 "${sanitizers[@]}") flags+=" -w -g1 -fno-sanitize-coverage=trace-cmp" ;;
         build-planted) options=(-Dplanted_bugs=true) ;;
         build-coverage) options=(-Doptimization=0 -Dcoverage=true) ;;
         build-train) options=(-Dpgo=generate) ;;
-        # The last two options keep variables out of the GOT, of which static glibc can address only 4,096 entries on arm64.
+        # The last option and the flag keep variables out of the GOT, of which static glibc can address only 4,096 entries on arm64.
         build-arm64) options=(--cross-file .cache/arm64/cross.ini -Dprefer_static=true -Dopenssl="$PWD/.cache/arm64/openssl"
-            -Disal="$PWD/.cache/arm64/libisal" -Dtests=disabled -Db_staticpic=false -Dcpp_args=-fdirect-access-external-data) ;;
+            -Disal="$PWD/.cache/arm64/libisal" -Dtests=disabled -Db_staticpic=false) flags=-fdirect-access-external-data ;;
     esac
+    options+=("-Dcpp_args=$flags ${CXXFLAGS:-}")
+    # The edit loop compiles file by file. The few units of the other builds would not repay a header for each target.
+    [ "$dir" = build-dev ] || options+=(-Db_pch=false)
     local asked
-    asked="$CXX ${options[*]} ${CXXFLAGS:-} $(pkg-config --list-package-names 2>/dev/null | grep -xE 'benchmark|grpc\+\+' | sort | xargs || true)"
-    [ "$(cat "$dir/asked" 2>/dev/null)" != "$asked" ] || [ ! -f "$dir/build.ninja" ] || return 0
-    # Only Meson's state is removed: build/ may contain a cluster.
-    rm -rf "$dir/meson-private" "$dir/build.ninja"
-    # Meson 1.12 warns about each joined unit, because it is a source in the build directory.
-    meson setup "$dir" "${options[@]}" | sed '/joined\/.* is a generated file/d' >&2
-    echo "$asked" >"$dir/asked"
+    asked="$CXX ${options[*]} $(pkg-config --list-package-names 2>/dev/null | grep -xE 'benchmark|grpc\+\+' | sort | xargs || true)"
+    if [ "$(cat "$dir/asked" 2>/dev/null)" != "$asked" ] || [ ! -f "$dir/build.ninja" ]; then
+        # Only Meson's state is removed: build/ may contain a cluster.
+        rm -rf "$dir/meson-private" "$dir/build.ninja"
+        meson setup "$dir" "${options[@]}" >&2
+        echo "$asked" >"$dir/asked"
+    fi
+    [[ $dir = build-dev || $dir = build-lint ]] || python3 tools/join_build.py "$dir"
 }
 
 # compile DIR TARGET...: a target suite:NAME stands for all that the tests of that Meson suite need.
