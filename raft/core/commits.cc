@@ -90,6 +90,7 @@ void Core::answer_rival(const Message& m) {
         Message out = make(type, m.from);
         out.reject = type == MessageType::kPreVoteResponse;
         out.context = type == MessageType::kReadIndex ? kChallenge : 0;
+        out.force = type == MessageType::kReadIndex && config().voters() > 1;
         send(std::move(out));
     };
     if (m.type == MessageType::kPreVote) answer(MessageType::kPreVoteResponse);
@@ -99,7 +100,9 @@ void Core::answer_rival(const Message& m) {
         answer(MessageType::kReadIndex);
 
     if (m.context != kChallenge) return;
-    if (m.type == MessageType::kReadIndex && is_leader()) take_read(m.from, kChallenge);
+    // One rolled-back disk can make a lone voter, so its word is no proof to a larger group.
+    const bool can_prove = is_leader() && (config().voters() > 1 || !m.force);
+    if (m.type == MessageType::kReadIndex && can_prove) take_read(m.from, kChallenge);
     if (m.type == MessageType::kReadIndexResponse) diverged_ = true;
 }
 

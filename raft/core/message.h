@@ -35,7 +35,7 @@ enum class MessageType : std::uint8_t {
     kPropose,            // payload; context names it. Valid only in `term`: see Core::propose
     kProposeConfig,      // payload: a ChangeRequest; context and term as above
     kReject,             // context, reason
-    kReadIndex,          // context
+    kReadIndex,          // context. force: in a rival's read, its group has several voters
     kReadIndexResponse,  // context, index
     kTransfer,           // hint_node: the wanted leader
     kTimeoutNow,         // campaign at once

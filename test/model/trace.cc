@@ -73,7 +73,8 @@ class Group {
         std::istringstream lines(run(command));
         out_.clear();
         for (std::string line; std::getline(lines, line);)
-            if (line.find(" of term ") != std::string::npos) say("{}", line);
+            if (line.find(" of term ") != std::string::npos || line.ends_with(": diverged"))
+                say("{}", line);
     }
 
     void settle(std::uint64_t count) {

@@ -38,7 +38,7 @@
 //   transfer N TARGET
 //   change N KIND ID…         add-voter, add-learner, promote, remove or update, in one step
 //   status                    prints one line for each member
-//   quietly COMMAND…          prints only changes of role
+//   quietly COMMAND…          prints only changes of role, and who gives up its data
 
 #include <string>
 
