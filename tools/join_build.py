@@ -13,6 +13,7 @@ import pathlib
 import re
 import shlex
 import sys
+import typing
 
 import join_sources
 
@@ -42,7 +43,7 @@ APART = (
 COMPILATION = re.compile(r"^build (?P<object>\S+): cpp_COMPILER (?P<input>\S+)(?P<rest>.*\n(?: .*\n)*)", re.M)
 REGENERATION = "build build.ninja: REGENERATE_BUILD"
 
-Source = join_sources.File | join_sources.Generated
+Source: typing.TypeAlias = join_sources.File | join_sources.Generated
 
 
 def can_join_messages(build: pathlib.Path) -> bool:
