@@ -1,5 +1,5 @@
-// An API server with three workers, and three clients that use the same objects at once. CI also
-// runs it under ThreadSanitizer.
+// An API server with three workers, and three clients that use the same objects at once.
+// tools/dev sanitize also runs it under ThreadSanitizer.
 
 #include <fmt/format.h>
 

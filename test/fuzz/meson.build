@@ -17,7 +17,7 @@ if get_option('fuzz')
   foreach name, parts : fuzz_targets
     exe = executable('fuzz_' + name, name + '_target.cc', link_whole: fuzz_main, link_args: ['-fsanitize=fuzzer'],
       include_directories: inc_root, dependencies: parts + [base_dep, dep_protobuf])
-    test('fuzz_' + name, exe, suite: 'fuzz', timeout: 120,
+    test('fuzz_' + name, exe, suite: name in ['apply', 'archive', 'cel'] ? 'fuzz' : ['fuzz', 'datastore'], timeout: 120,
       # libFuzzer's own code for a crash is 77, which Meson takes for a test that was skipped.
       # One seed, so that a change is judged by what it changed; `tools/dev fuzz` searches on with others.
       args: ['-error_exitcode=1', '-seed=1', '-max_total_time=8', '-timeout=20', '-rss_limit_mb=1024', meson.project_build_root() / 'corpus' / name])

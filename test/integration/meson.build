@@ -23,7 +23,7 @@ alias_target('clients', grpc_client, chaos_client, check_history, contract_test,
 programs = [coxswain_exe, coxctl_exe]
 also_runs = {'chaos': check_history, 'contract': contract_test, 'differential': differential_test, 'grpc_client': grpc_client,
   'history': chaos_client, 'libraries': archives, 'overload': flood, 'package': get_variable('installed', []), 'slow_hosts': check_history}
-# CI repeats these with ASan and UBSan, because the code that they reach has no unit test.
+# tools/dev sanitize repeats these with ASan and UBSan, because the code that they reach has no unit test.
 sanitized = ['command_line', 'simulate_inputs', 'simulate_model', 'top']
 # These start first, so that the run does not end with one of them alone.
 long_ones = ['lineage', 'clocks', 'worker_node', 'hosts', 'host_sequences', 'differential', 'etcd_auth', 'package', 'migration']

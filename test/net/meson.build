@@ -3,4 +3,4 @@ sources = files(
   'pki_test.cc', 'proxies_test.cc', 'resolver_test.cc', 'server_h1_test.cc', 'server_h2_test.cc', 'server_test.cc', 'server_tls_test.cc', 'support.cc', 'upgrade_test.cc')
 net_test = executable('net_test', sources,
   dependencies: [net_dep, dep_gtest, dep_gmock])
-test('net', net_test, suite: ['unit', 'tsan'], protocol: 'gtest', timeout: 360)
+test('net', net_test, suite: ['unit', 'datastore', 'tsan'], protocol: 'gtest', timeout: 360)

@@ -8,4 +8,4 @@ raft_test = executable('raft_test', sources,
   files('../sim/sim_disk.cc', '../sim/world.cc'),
   link_with: [source_root_lib, trace_lib], cpp_args: ['-Wno-conversion', '-Wno-shadow'],
   dependencies: [raft_wal_dep, raft_wire_dep, dep_protobuf, dep_gtest])
-test('raft', raft_test, suite: ['unit', 'tsan'], protocol: 'gtest', timeout: 180)
+test('raft', raft_test, suite: ['unit', 'datastore', 'tsan'], protocol: 'gtest', timeout: 180)

@@ -1,8 +1,8 @@
 #!/usr/bin/env python3
 """Checks that source files compile alone, as `tools/dev test NAME` compiles them. Prints TAP.
 
-A joined unit hides a missing include. Checking every file takes too long for CI, so the default is the files that
-were changed last. A file is skipped if it has passed with the same content, headers and flags.
+A joined unit hides a missing include. Only the files that changed since a commit are checked, and a file is skipped
+if it has passed with the same content, headers and flags.
 """
 
 import argparse
@@ -18,7 +18,6 @@ import tempfile
 from lint import PASSED, stamps_of
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
-RECENT_FILES = 30
 
 
 def git(*arguments):
@@ -26,9 +25,9 @@ def git(*arguments):
 
 
 def changed_sources(since):
-    """Newest first. A header counts for the source file of its name."""
+    """A header counts for the source file of its name."""
     names = git("ls-files", "--others", "--exclude-standard") + git("diff", "--name-only", "HEAD")
-    names += git("log", "--format=", "--name-only", f"{since}..HEAD" if since else "--max-count=300")
+    names += git("log", "--format=", "--name-only", f"{since}..HEAD")
     return list(dict.fromkeys((ROOT / name).with_suffix(".cc") for name in names if name.endswith((".cc", ".h"))))
 
 
@@ -60,13 +59,14 @@ def errors_unless_passed(build: pathlib.Path, command: list[str], file: pathlib.
 
 def main():
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("build", type=pathlib.Path, help="a build without precompiled headers, and its generated headers")
-    parser.add_argument("since", nargs="?", help="check all files that changed since this commit")
+    parser.add_argument(
+        "build", type=pathlib.Path, help="a build without precompiled headers, and its generated headers"
+    )
+    parser.add_argument("since", help="check all files that changed since this commit")
     options = parser.parse_args()
     build = options.build.resolve()
     commands = compiler_commands(build)
     files = [file for file in changed_sources(options.since) if file in commands]
-    files = files if options.since else files[:RECENT_FILES]
     PASSED.mkdir(parents=True, exist_ok=True)
     stamps = stamps_of(files, {word for command in commands.values() for word in command})
     with concurrent.futures.ThreadPoolExecutor(int(os.environ.get("JOBS", os.cpu_count()))) as pool:

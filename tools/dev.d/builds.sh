@@ -8,7 +8,6 @@ configure() {
     local dir=$1 options
     local sanitizers=("-Db_sanitize=address,undefined" -Dplanted_bugs=true -Dfuzz=true)
     # With the libraries' -fPIC, the programs share their precompiled headers (tools/run_compiler).
-    # The builds that CI compiles in full, build and build-asan, report the warnings, so others have -w.
     local flags=-fPIC
     case $dir in
         # conda-forge has only shared libraries.
@@ -19,6 +18,7 @@ configure() {
         build-dev) options=(-Doptimization=0) flags="" ;;
         build-lint) options=(-Doptimization=0) ;;
         build-asan) options=(-Doptimization=0 "${sanitizers[@]}") ;;
+        # The warnings are left to build and build-asan.
         build-tsan) options=(-Doptimization=0 -Db_sanitize=thread) flags+=" -w" ;;
         build-races) options=(-Doptimization=1 -Db_sanitize=thread) flags+=" -w -g1" ;;
         # Tracing comparisons does not help a grammar.
@@ -72,7 +72,7 @@ release() {
     if [ -n "$CONDA" ]; then
         clean_after_update build "$(cat tools/environment.yml)"
     else
-        [ "$(own_libraries)/libisal/version" -nt packaging/make_library ] || build_libraries "$(dpkg --print-architecture)"
+        need_own_libraries
         clean_after_update build "$(dpkg-query -W "${LIBRARIES[@]}" libc6-dev "libstdc++-$GCC-dev"; cat "$(own_libraries)"/*/recipe)"
     fi
     compile build "${@:-bin}"
@@ -109,6 +109,9 @@ clean_after_update() {
 }
 
 own_libraries() { echo "$PWD/.cache/$(dpkg --print-architecture)"; }
+need_own_libraries() {
+    [ "$(own_libraries)/libisal/version" -nt packaging/make_library ] || build_libraries "$(dpkg --print-architecture)"
+}
 
 # build_libraries ARCHITECTURE COMPILER-FLAG...: those that are not Debian's binaries. Each is built again if there is an update.
 build_libraries() {

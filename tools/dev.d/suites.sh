@@ -13,7 +13,7 @@ run_suite() {
     # shellcheck disable=SC2086
     need $needs
     case $command/$name in
-        */facts | */libraries | */metrics-server | */micro | */packages | */toolchains) ;;
+        */facts | */libraries | */metrics-server | */micro | */packages | */plain-build | */toolchains) ;;
         bench/*) need @clients; release bin bench/{api_load,balancers,flood,floors,grpc_echo} ;;
         *) need @clients; release ;;
     esac
@@ -25,6 +25,12 @@ run_micro() { release bench/micro/micro; build/bench/micro/micro "$@"; }
 run_emulation() { KUBERNETES_VERSION=${KUBERNETES_VERSION:-1.34} python3 test/conformance/emulation.py "$@"; }
 run_patroni() { python3 test/integration/replace_etcd_test.py --patroni; }
 run_load() { test/integration/in_own_network python3 test/conformance/load.py "$@"; }
+
+run_plain_build() {
+    unset CXX_LD CCACHE_PREFIX PYTHONPATH
+    [ -f build-plain/build.ninja ] || CXX=clang++-$LLVM meson setup build-plain
+    meson test -C build-plain "$@"
+}
 
 run_tutorial() {
     rm -rf build/tutorial
