@@ -10,6 +10,14 @@
 #include "api/worker_names.h"
 
 namespace api {
+namespace {
+
+std::set<std::string> distinct_words(std::string_view text) {
+    std::istringstream words{std::string(text)};
+    return {std::istream_iterator<std::string>(words), std::istream_iterator<std::string>()};
+}
+
+}  // namespace
 
 std::string port_name(std::string_view protocol, int port) {
     return fmt::format("{}/{}", protocol, port);
@@ -44,6 +52,19 @@ std::set<AddressPort> published_ports(const core::Service& service) {
     return out;
 }
 
+std::set<AddressPort> held_ports(const core::Service& service) {
+    std::set<AddressPort> out = published_ports(service);
+    std::set<std::string> ports;
+    for (const AddressPort& published : out)
+        ports.insert(published.port);
+    for (const auto& condition : service.status().conditions())
+        if (condition.type() == kReservedAddressesCondition)
+            for (const std::string& address : distinct_words(condition.message()))
+                for (const std::string& port : ports)
+                    out.insert({address, port});
+    return out;
+}
+
 std::set<AddressPort> external_ports(const core::Service& service) {
     std::set<AddressPort> out;
     for (const std::string& address : service.spec().externalips())
@@ -65,8 +86,7 @@ std::set<std::string> host_ports(const core::Pod& pod) {
 }
 
 std::set<std::string> listening_ports(const core::Node& node) {
-    std::istringstream ports{std::string(annotation(node, kHostPorts))};
-    return {std::istream_iterator<std::string>(ports), std::istream_iterator<std::string>()};
+    return distinct_words(annotation(node, kHostPorts));
 }
 
 std::vector<std::string> node_addresses(const core::Node& node) {

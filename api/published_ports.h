@@ -17,6 +17,9 @@ namespace api {
 
 // The condition of each Service that the controller has taken on. If it is False, it says why.
 inline constexpr const char* kNodeAddressesCondition = "coxswain/NodeAddresses";
+// Its message lists, separated by spaces, the addresses that the Service may move to. It is absent
+// if there are none.
+inline constexpr const char* kReservedAddressesCondition = "coxswain/ReservedAddresses";
 
 struct AddressPort {
     std::string address;
@@ -34,6 +37,8 @@ bool has_node_addresses(const core::Service& service);
 bool wants_node_addresses(const core::Service& service);
 // What the controller has given it, as far as it still has those ports.
 std::set<AddressPort> published_ports(const core::Service& service);
+// Those, and the same ports at its reserved addresses. No newcomer gets any of them.
+std::set<AddressPort> held_ports(const core::Service& service);
 // Each of its ports at each of its externalIPs.
 std::set<AddressPort> external_ports(const core::Service& service);
 

@@ -31,9 +31,9 @@ base::Error refuse_taken(const Admitting& write, const api::AddressPort& taken) 
         fmt::format("another Service has the port {} at {}", taken.port, taken.address));
 }
 
-base::Status check_unpublished(const Admitting& write, const api::AddressPort& wanted) {
+base::Status check_not_held(const Admitting& write, const api::AddressPort& wanted) {
     for (const auto& service : rivals_for(write, wanted.port))
-        if (api::published_ports(*service).contains(wanted)) return refuse_taken(write, wanted);
+        if (api::held_ports(*service).contains(wanted)) return refuse_taken(write, wanted);
     return {};
 }
 
@@ -95,7 +95,7 @@ base::Status check_service_ports_are_free(const Admitting& write) {
     const auto* old = write.old_as<core::Service>();
     const auto had = old != nullptr ? api::external_ports(*old) : std::set<api::AddressPort>();
     for (const api::AddressPort& wanted : api::external_ports(*write.object_as<core::Service>()))
-        if (!had.contains(wanted)) TRY_VOID(check_unpublished(write, wanted));
+        if (!had.contains(wanted)) TRY_VOID(check_not_held(write, wanted));
     return old != nullptr ? check_added_ports(write, *old) : base::Status();
 }
 
@@ -109,7 +109,7 @@ base::Status check_host_ports_are_free(const Admitting& write) {
     if (node == nullptr) return {};
     for (const std::string& address : api::node_addresses(api::as<core::Node>(*node->object())))
         for (const std::string& port : ports)
-            TRY_VOID(check_unpublished(write, {address, port}));
+            TRY_VOID(check_not_held(write, {address, port}));
     return {};
 }
 

@@ -69,13 +69,25 @@ api::core::LoadBalancerStatus status_with(const std::vector<const BalancingNode*
     return out;
 }
 
-// "" if nothing else had a port of the Service on the Node before the Service was published there.
-std::string node_port_conflict(const Service& service, const std::set<api::AddressPort>& published,
+std::vector<std::string> unpublished_addresses(const std::vector<const BalancingNode*>& nodes,
+                                               const BalancerDecision& decision) {
+    std::vector<std::string> out;
+    for (const BalancingNode* node : nodes)
+        for (const std::string& address : node->addresses)
+            if (out.size() < kMaxReservedAddresses && suits_service(address, *decision.service) &&
+                std::ranges::none_of(decision.status.ingress(),
+                                     [&](const auto& one) { return one.ip() == address; }))
+                out.push_back(address);
+    return out;
+}
+
+// "" if nothing else had a port of the Service on the Node before the Service held it there.
+std::string node_port_conflict(const Service& service, const std::set<api::AddressPort>& held,
                                const BalancingNode& node, const ExternalUsers& external) {
     for (const auto& port : service.spec().ports()) {
         const std::string name = port_name(port.protocol(), port.port());
         if (std::ranges::any_of(node.addresses, [&](const auto& ip) {
-                return published.contains({ip, name});
+                return held.contains({ip, name});
             }))
             continue;
         if (node.used_ports.contains(name))
@@ -94,14 +106,14 @@ BalancerDecision choose_addresses(const BalancedService& input,
                                   const std::vector<BalancingNode>& nodes,
                                   const ExternalUsers& external) {
     const Service& service = *input.service;
-    const std::set<api::AddressPort> published = api::published_ports(service);
+    const std::set<api::AddressPort> held = api::held_ports(service);
     std::vector<const BalancingNode*> usable;
     std::string conflict;  // of the first Node that has one
     for (const BalancingNode& node : nodes) {
         if (std::ranges::none_of(node.addresses,
                                  [&](const auto& ip) { return suits_service(ip, service); }))
             continue;
-        const std::string problem = node_port_conflict(service, published, node, external);
+        const std::string problem = node_port_conflict(service, held, node, external);
         if (problem.empty()) usable.push_back(&node);
         if (conflict.empty()) conflict = problem;
     }
@@ -113,11 +125,14 @@ BalancerDecision choose_addresses(const BalancedService& input,
                 service.spec().loadbalancerip().empty()
                     ? "No worker that coxctl has set up is available for this Service."
                     : "spec.loadBalancerIP is not the address of an available worker."};
-    prefer_nodes(&usable, [](const BalancingNode* node) { return node->is_ready; });
-    prefer_nodes(&usable, [&](const BalancingNode* node) {
+    std::vector<const BalancingNode*> best = usable;
+    prefer_nodes(&best, [](const BalancingNode* node) { return node->is_ready; });
+    prefer_nodes(&best, [&](const BalancingNode* node) {
         return input.endpoint_nodes.contains(node->name);
     });
-    return {input.service, status_with(usable, service), "Published", conflict};
+    BalancerDecision out{input.service, status_with(best, service), "Published", conflict};
+    out.reserved = unpublished_addresses(usable, out);
+    return out;
 }
 
 }  // namespace

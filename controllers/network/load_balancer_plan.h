@@ -15,6 +15,8 @@ namespace controllers {
 
 // Of one IP family, in one Service's status.
 inline constexpr std::size_t kMaxPublishedAddresses = 16;
+// In one Service's status. They fit into the message of a condition.
+inline constexpr std::size_t kMaxReservedAddresses = 500;
 
 struct BalancingNode {
     std::string name;
@@ -35,6 +37,7 @@ struct BalancerDecision {
     api::core::LoadBalancerStatus status;
     std::string reason;  // of the condition; "": the Service is not ours, and must not have one
     std::string message;
+    std::vector<std::string> reserved;  // addresses that it could use, but that are not in `status`
 };
 
 // One decision for each Service, which includes those that only have externalIPs. The Service that

@@ -1,5 +1,8 @@
 #include "controllers/network/load_balancers.h"
 
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+
 #include <algorithm>
 #include <map>
 #include <optional>
@@ -66,14 +69,22 @@ std::shared_ptr<Service> with_decision(const BalancerDecision& decision) {
     auto out = api::copy(*decision.service);
     auto* conditions = out->mutable_status()->mutable_conditions();
     *out->mutable_status()->mutable_loadbalancer() = decision.status;
+    const auto remove = [&](std::string_view type) {
+        conditions->erase(std::remove_if(conditions->begin(), conditions->end(),
+                                         [&](const auto& one) { return one.type() == type; }),
+                          conditions->end());
+    };
     if (decision.reason.empty())
-        conditions->erase(
-            std::remove_if(conditions->begin(), conditions->end(), is_node_addresses_condition),
-            conditions->end());
+        remove(kNodeAddressesCondition);
     else
         api::set_condition(conditions, kNodeAddressesCondition,
                            decision.status.ingress().empty() ? "False" : "True", decision.reason,
                            decision.message, api::wall_now());
+    if (decision.reserved.empty())
+        remove(api::kReservedAddressesCondition);
+    else
+        api::set_condition(conditions, api::kReservedAddressesCondition, "True", "Reserved",
+                           fmt::to_string(fmt::join(decision.reserved, " ")), api::wall_now());
     return api::equivalent(out->status(), decision.service->status()) ? nullptr : out;
 }
 

@@ -128,6 +128,29 @@ def a_daemon_set_has_its_port_on_a_node_that_it_has_yet_to_reach() -> None:
     await_outcome("edge", "uses the port TCP/86")
 
 
+def a_service_keeps_its_port_on_the_nodes_that_it_may_move_to() -> None:
+    slices, other_ip = "/apis/discovery.k8s.io/v1/namespaces/default/endpointslices", "192.0.2.24"
+    metadata = {"name": "x", "labels": {"coxswain-worker": "true"}, "annotations": {"coxswain-host-ports": ""}}
+    addresses = [{"type": "InternalIP", "address": other_ip}]
+    host.api.call("POST", "/api/v1/nodes", {"metadata": metadata, "status": {"addresses": addresses}})
+    add_service("near", 87, type="LoadBalancer", externalTrafficPolicy="Local")
+    metadata = {"name": "near", "labels": {"kubernetes.io/service-name": "near"}}
+    endpoint = {"addresses": ["10.244.0.8"], "nodeName": "x"}
+    host.api.call("POST", slices, {"metadata": metadata, "addressType": "IPv4", "endpoints": [endpoint]})
+    await_outcome("near", other_ip)
+
+    taken = f"another Service has the port TCP/87 at {NODE_IP}"
+    is_refused(add_pod("second", 87, nodeName="w"), taken)
+    is_refused(add_service("beside", 87, externalIPs=[NODE_IP]), taken)
+    report_listening("TCP/87")
+    host.api.call("PATCH", f"{slices}/near", {"endpoints": [{**endpoint, "nodeName": "w"}]})
+    await_outcome("near", NODE_IP)
+    host.api.call("DELETE", "/api/v1/nodes/x")
+    eventually(
+        "nothing is reserved", lambda: len(host.api.call("GET", f"{SERVICES}/near")["status"]["conditions"]) == 1
+    )
+
+
 def a_node_learns_only_the_network_of_other_pods() -> None:
     env = [{"name": "PASSWORD", "value": "hidden"}]
     main_ports = [{"containerPort": 1}, {"name": "http", "containerPort": 2}]
@@ -166,6 +189,7 @@ main(
         a_service_cannot_add_a_port_that_is_taken,
         the_controller_leaves_each_port_with_its_holder,
         a_daemon_set_has_its_port_on_a_node_that_it_has_yet_to_reach,
+        a_service_keeps_its_port_on_the_nodes_that_it_may_move_to,
         a_node_learns_only_the_network_of_other_pods,
     ]
 )
