@@ -75,6 +75,13 @@ void restrict_to_zone_of(const api::core::Node& node, PersistentVolume* volume) 
 
 }  // namespace
 
+base::Task<void> remove_hollow_class(std::shared_ptr<api::Client> client) {
+    const auto found = co_await client->get<StorageClass>("", kClass);
+    if (!found && found.error().code != base::Code::kNotFound) co_return found.error();
+    if (!found || (*found)->provisioner() != kProvisioner) co_return base::Status();
+    co_return co_await client->remove<StorageClass>("", kClass);
+}
+
 HollowVolumes::HollowVolumes(base::Loop& loop, std::shared_ptr<api::Client> client, Classes classes)
     : Controller("hollow-volumes", loop, 4),
       client_(std::move(client)),

@@ -11,6 +11,9 @@
 
 namespace tools {
 
+// Deletes that class, if it exists and is this driver's.
+base::Task<void> remove_hollow_class(std::shared_ptr<api::Client> client);
+
 class HollowVolumes final : public api::Controller {
   public:
     // kAll also provisions for the StorageClasses of all other drivers, in the zone of the node

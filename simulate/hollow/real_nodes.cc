@@ -7,6 +7,7 @@
 #include "api/hollow.h"
 #include "api/object.h"
 #include "api/util.h"
+#include "simulate/hollow/hollow_volumes.h"
 
 namespace tools {
 
@@ -25,14 +26,14 @@ base::Status check_not_real(const api::core::Node& node, bool adopts,
         base::Code::kFailedPrecondition,
         fmt::format(
             "the Node {} has a real kubelet, so hollow nodes would take pods that are meant "
-            "to run. Use a cluster without real Nodes, and remove any hollow ones from "
-            "this one with kubectl delete nodes -l type=hollow",
+            "to run. Use a cluster without real Nodes",
             node.metadata().name()));
 }
 
 RealNodeWatch::RealNodeWatch(base::Loop& loop, std::shared_ptr<api::Client> client, bool adopts,
                              std::function<void(base::Status)> on_verdict)
-    : nodes_(loop, std::move(client), api::resource_of<api::core::Node>(),
+    : client_(client),
+      nodes_(loop, std::move(client), api::resource_of<api::core::Node>(),
              {.label_selector = "type!=hollow",
               .first_backoff = base::Millis(20),
               .max_backoff = base::Millis(1000)}),
@@ -56,10 +57,25 @@ base::Awaitable<void> RealNodeWatch::stop() {
     co_await nodes_.stop();
 }
 
+base::Task<void> RealNodeWatch::clear_away_hollow_nodes() {
+    if (!has_found_one_) co_return base::Status();
+    api::ListOptions all;
+    CO_TRY(const api::List nodes,
+           co_await client_->list(api::resource_of<api::core::Node>(), "", std::move(all)));
+    for (const api::ObjectPtr& object : nodes.items) {
+        const auto& node = api::as<api::core::Node>(*object);
+        if (!node.spec().providerid().starts_with(api::kHollowProvider)) continue;
+        // Another process of hollow nodes may be doing the same.
+        const auto done = co_await client_->remove<api::core::Node>("", node.metadata().name());
+        if (!done && done.error().code != base::Code::kNotFound) co_return done;
+    }
+    co_return co_await remove_hollow_class(client_);
+}
+
 void RealNodeWatch::conclude(base::Status verdict) {
     until_synced_.cancel();
     if (has_ended_) return;
-    has_ended_ = !verdict;
+    has_ended_ = has_found_one_ = !verdict;
     on_verdict_(std::move(verdict));
 }
 

@@ -26,14 +26,19 @@ class RealNodeWatch {
 
     // Await it before destruction.
     base::Awaitable<void> stop();
+    // If it has found a real Node, deletes the hollow ones and their StorageClass, which would
+    // still attract pods and claims. Await it once nothing creates them again.
+    base::Task<void> clear_away_hollow_nodes();
 
   private:
     void conclude(base::Status verdict);
 
+    std::shared_ptr<api::Client> client_;
     api::Informer nodes_;
     base::Timer until_synced_;
     std::function<void(base::Status)> on_verdict_;
     bool has_ended_ = false;
+    bool has_found_one_ = false;
 };
 
 }  // namespace tools

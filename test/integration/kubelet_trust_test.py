@@ -75,12 +75,13 @@ def hollow_nodes_leave_a_cluster_with_a_real_node():
     with subprocess.Popen([*HOLLOW, *MEMBER], stderr=subprocess.PIPE, text=True) as nodes:
         try:
             eventually("a Node without a kubelet is no obstacle", lambda: cluster.kubectl("get", "node/hollow-node-0"))
+            eventually("their class exists", lambda: cluster.kubectl("get", "storageclass/hollow"))
             cluster.kubectl("create", "-f-", "--field-manager=kubelet", stdin=node("real", os="linux"))
             contains(nodes.communicate(timeout=20)[1], "the Node real has a real kubelet")
             equal(nodes.returncode, 1)
         finally:
             nodes.kill()
-    cluster.kubectl("delete", "nodes", "-l", "type=hollow")
+    equal(cluster.kubectl("get", "nodes,storageclasses", "-oname").split(), ["node/plain", "node/real"])
     wire = "--wire", MEMBER[0], f"--cert-file={pki}/users-ca.crt", f"--key-file={pki}/users-ca.key"
     for flags in MEMBER, wire, [*MEMBER, "--adopt=!absent"]:
         code, output = run(*HOLLOW, *flags, check=False, timeout=20)

@@ -33,6 +33,8 @@ namespace {
 
 // How long the lease and what is under way may take to end, where nobody may be there to answer.
 constexpr base::Millis kPatience{1000};
+// The same, if thousands of hollow Nodes may have to be deleted first.
+constexpr base::Millis kClearingPatience = std::chrono::minutes(1);
 constexpr base::Millis kLookAtAuthority{10'000};
 constexpr base::Millis kRemoteCallTimeout{10'000};
 // A webhook may take 30 s.
@@ -377,7 +379,7 @@ struct RunningControlRole final : ControlRole {
         // Before the presence ends, and nothing else on this loop has to go on meanwhile.
         scheduler_role.reset();
         base::Timer patience(loop);
-        patience.after(kPatience, [this] {
+        patience.after(hollow_failure.has_value() ? kPatience : kClearingPatience, [this] {
             for (const auto& [identity, one] : clients)
                 one->give_up();
             if (presence) presence->give_up();
@@ -388,6 +390,10 @@ struct RunningControlRole final : ControlRole {
         if (real_nodes) co_await real_nodes->stop();
         if (wire_nodes) co_await wire_nodes->stop();
         if (nodes) co_await nodes->stop();
+        if (real_nodes)
+            if (const auto cleared = co_await real_nodes->clear_away_hollow_nodes(); !cleared)
+                LOG_ERROR("hollow", "cannot delete the hollow Nodes and their StorageClass: {}",
+                          cleared.error().message);
         if (scheduler) co_await scheduler->stop();
         if (manager) co_await manager->stop();
         if (presence) co_await presence->stop();
