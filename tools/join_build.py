@@ -39,6 +39,9 @@ APART = (
     "api/codec/json_equal.cc",
     # Joined tests have no coverage counters (test/fuzz/unreached.txt).
     "test/fuzz/",
+    # Other projects' files are not formatted as join_sources expects.
+    "subprojects/",
+    "../",
 )
 COMPILATION = re.compile(r"^build (?P<object>\S+): cpp_COMPILER (?P<input>\S+)(?P<rest>.*\n(?: .*\n)*)", re.M)
 REGENERATION = "build build.ninja: REGENERATE_BUILD"
@@ -56,7 +59,7 @@ def source_of(build: pathlib.Path, name: str, with_messages: bool) -> Source | N
     """What a compilation's input is to join_sources, or None if it stays alone."""
     path = (build / name).resolve()
     if not path.is_relative_to(build):
-        return None if str(path.relative_to(join_sources.ROOT)).startswith(APART) else join_sources.read(path)
+        return None if os.path.relpath(path, join_sources.ROOT).startswith(APART) else join_sources.read(path)
     messages = join_sources.ROOT / name.replace(".pb.cc", ".proto")
     return join_sources.Generated(messages) if with_messages and messages.exists() else None
 
