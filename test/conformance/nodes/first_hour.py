@@ -249,8 +249,8 @@ def mistakes_change_nothing() -> None:
         ({"manifests": "/etc/hosts"}, "expected a file of the specification"),
         (registries("mirrors: {../a: {endpoint: ['https://a']}}"), 'expected HOST or HOST:PORT, not "../a"'),
         (registries("mirrors: {a: {endpoint: [a]}}"), "mirrors.a.endpoint: expected http or https URLs"),
-        (registries("mirrors: {a: {rewrite: {}}}"), 'mirrors.a: "rewrite" is not supported'),
-        (registries("configs: {a: {auth: {username: a, password: 1}}}"), "configs.a.auth.password: expected a string"),
+        (registries("mirrors: {a: {rewrite: {}}}"), 'mirrors.a.rewrite: "rewrite" is not supported'),
+        (registries("configs: {a: {auth: {username: a, password: [1]}}}"), "a.auth.password: expected a string"),
         (registries("configs: {a: {tls: {ca_file: $FILES/objects.yaml}}}"), "configs.a.tls.ca_file"),
         ({"registry-proxy": "ftp://a"}, "registry-proxy"),
     ]
