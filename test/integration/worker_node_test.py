@@ -131,6 +131,9 @@ def pods_have_dns_services_egress_host_ports_and_volumes() -> None:
     kept = first.field(".spec.volumeName", "pvc/web")
     eventually("its PV is deleted", lambda: first.field("..metadata.name", "pv") == kept, 90, 1)
     equal(volumes(), [kept])
+    # As a disk that is mounted there would have it.
+    first.sh(f"chmod 755 {STATE}/volumes")
+    eventually("it is private", lambda: first.sh(f"stat -c %a {STATE}/volumes").strip() == "700", 60, 1)
     eventually("the Node names no PV", lambda: "volumes.coxswain" not in first.field(".metadata.annotations", "node/a"))
 
 
