@@ -5,6 +5,7 @@
 #include "base/log.h"
 #include "hosts/node/config_check.h"
 #include "hosts/node/self_restart.h"
+#include "hosts/settings/migrations.h"
 #include "hosts/settings/trial.h"
 #include "hosts/system/described_json.h"
 #include "hosts/system/temporary_directory.h"
@@ -35,16 +36,7 @@ base::Result<std::unique_ptr<SpecFollower>> SpecFollower::open(MasterHost host,
         LOG_WARN("config", "{}; rebuilding it from the keyring", applied.error().message);
     TRY(const Spec spec, spec_from_lines(keyring.settings));
     out->applied_ = {{resolve_spec(spec, out->paths_)}};
-    // Only a specification names these files, so an earlier release has missed their change.
-    const Spec own = parse_spec(out->running_, "").value_or(Spec());  // catch_up() reports errors
-    Spec missed = out->applied_.bases[0];
-    for (const auto& [key, values] : own)
-        if (comma_separated(values).starts_with(out->paths_.directory + kInstalledFiles))
-            missed[key] = values;
-    if (missed != out->applied_.bases[0]) out->applied_.bases.push_back(std::move(missed));
-    // The rollout of an earlier release may have restarted it into this one.
-    if (ConfigTrial(out->paths_.directory).patience())
-        out->applied_.extend({}, out->running_, out->applied_.bases[0], AppliedSpec::kUnrecorded);
+    migrate_applied_spec(out->paths_.directory, out->running_, &out->applied_);
     if (const auto done = out->store(out->applied_); !done)
         LOG_WARN("config", "{}", done.error().message);
     return out;

@@ -28,6 +28,7 @@
 #include "hosts/settings/config_lines.h"
 #include "hosts/balancer/haproxy.h"
 #include "hosts/local/port_reservation.h"
+#include "hosts/settings/migrations.h"
 #include "hosts/settings/role_serving.h"
 #include "hosts/settings/settings.h"
 #include "hosts/settings/spec.h"
@@ -69,13 +70,6 @@ bool creates_service_accounts(const std::string& file) {
         return words.contains(name) || words.contains(name + "-controller");
     };
     return has("serviceaccount") || (has("*") && !has("-serviceaccount"));
-}
-
-// Earlier releases did not record a cluster's directory, but its first member's settings name it.
-std::string origin_by_config(const std::string& directory) {
-    const std::string data = settings_in(directory + "/m1/config.yaml").text("data-dir");
-    constexpr std::string_view kEnd = "/m1/data";
-    return data.ends_with(kEnd) ? data.substr(0, data.size() - kEnd.size()) : directory;
 }
 
 // Too few if a request fails.
@@ -380,7 +374,7 @@ base::Result<Cluster> Cluster::open_even_if_moved(const std::string& directory) 
             return base::data_loss(directory + "/cluster.yaml lists no members");
         cluster.origin_ = root.as_object().contains("directory")
                               ? boost::json::value_to<std::string>(field(root, "directory"))
-                              : origin_by_config(options.directory);
+                              : migrate_cluster_origin(options.directory);
         return cluster;
     } catch (const std::exception&) {
         return base::data_loss(
@@ -431,12 +425,10 @@ base::Status Cluster::start_member(const ClusterMember& m) {
         return launch(m.name, {server_program(), "store", "--config", path(m.name, "store.yaml")});
     const std::string file = path(m.name, "config.yaml");
     std::vector<std::string> command{server_program(), "server", "--config", file};
-    // Without this key the directory may be an earlier release's, whose --set repeated keys.
-    if (!base::read_file(pki("kubelet-client.key")))
-        for (const auto& member : members_)
-            TRY_VOID(comment_out_repeated_keys(path(member.name, "config.yaml"),
-                                               [](const auto&) { return true; }));
-    // Flags rather than keys: directories of earlier releases get them, and stay readable by those.
+    std::vector<std::string> files;
+    for (const auto& member : members_)
+        files.push_back(path(member.name, "config.yaml"));
+    TRY_VOID(migrate_local_config_files(pki("kubelet-client.key"), files));
     TRY(const std::string config, base::read_file(file));
     if (!has_key(config, "role-isolation")) command.emplace_back("--role-isolation=process");
     TRY_VOID(add_kubelet_client(config, &command));

@@ -157,7 +157,6 @@ class MasterHost {
     std::string unit_file() const;
     std::string drop_in_file() const { return unit_file() + ".d/10-coxctl-paths.conf"; }
     base::Status write_drop_in() const;
-    base::Status drop_shadowed_settings() const;
     bool has_own_unit() const;  // coxctl's, not the installed one
     base::Status write_unit(const std::string& program) const;
     Daemon daemon() const { return Daemon("the control plane", options_.state); }

@@ -18,6 +18,7 @@
 #include "hosts/node/master_host.h"
 #include "hosts/node/systemd_unit.h"
 #include "hosts/settings/config_lines.h"
+#include "hosts/settings/migrations.h"
 #include "hosts/settings/settings.h"
 #include "hosts/system/http_call.h"
 
@@ -120,18 +121,8 @@ base::Status MasterHost::write_drop_in() const {
                                    paths_drop_in(data, directories, vip_directory()));
 }
 
-// The server rejects a repeated key. Two kinds are not the operator's to fix: those that an earlier
-// release has run with, and those that its `init --set` put into the keyring.
-base::Status MasterHost::drop_shadowed_settings() const {
-    TRY(const hosts::Keyring keyring, files_.open_keyring());
-    const bool is_upgrade = !base::read_file(files_.kubelet_client());
-    return comment_out_repeated_keys(config_file(), [&](const std::string& line) {
-        return is_upgrade || std::ranges::count(keyring.settings, line) > 0;
-    });
-}
-
 base::Status MasterHost::configure_service(const std::string& data) const {
-    TRY_VOID(drop_shadowed_settings());
+    TRY_VOID(migrate_config_file(files_, config_file()));
     TRY_VOID(check_config(config_file(), data));
     if (!has_systemd()) return {};
     // Replacing the unit of other programs disables the service; start() enables it again.

@@ -13,6 +13,7 @@
 #include "hosts/node/config_check.h"
 #include "hosts/node/host_store.h"
 #include "hosts/node/lineage.h"
+#include "hosts/settings/migrations.h"
 #include "hosts/settings/spec.h"
 #include "hosts/system/progress.h"
 #include "hosts/system/retry.h"
@@ -129,16 +130,11 @@ class InPlaceRestore {
                                  found.error().message);
     }
 
-    // That of an earlier release.
-    std::string old_record() const { return host_.state() + "/restore.unfinished"; }
-
     // The keyring has it, and so do both the old and the restored data.
     base::Status read_record() {
         TRY(StoredSpec stored, read_stored_spec(host_));
         std::vector<std::string>& record = stored.unfinished[kRestoreCommand];
-        if (const auto text = base::read_file(old_record()); text && record.empty())
-            record = {text->substr(0, text->find('\n')), text->substr(text->find('\n') + 1),
-                      host_.name()};
+        migrate_restore_record(host_.state(), host_.name(), &record);
         record.resize(3);
         std::tie(id_, saved_, saved_on_) = std::tie(record[0], record[1], record[2]);
         // A member that has joined or was repaired since has nothing to commit.
@@ -330,7 +326,7 @@ class InPlaceRestore {
             return outcome.error().with_context(
                 "the restore is incomplete; repair that member and run coxctl rollout resume");
         TRY_VOID(retry_for(RollingChange::kMaxCheckTime, [this] { return seal_restore(host_); }));
-        (void)std::remove(old_record().c_str());
+        (void)std::remove(old_restore_record(host_.state()).c_str());
         say("restored: all members are ready");
         return {};
     }

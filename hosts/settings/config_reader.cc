@@ -6,7 +6,7 @@
 #include <filesystem>
 
 #include "base/file.h"
-#include "hosts/keys/host_files.h"
+#include "hosts/settings/migrations.h"
 
 namespace tools {
 
@@ -27,18 +27,6 @@ SettingReader::Options reader_options(Commands commands, std::string_view name) 
     return out;
 }
 
-// The empty values that a node's config.yaml has from the stored specification keep their meaning.
-void read_as_stored(const std::string& directory, Settings* file) {
-    for (Setting& entry : file->entries) {
-        if (entry.values.size() != 1 || entry.values[0] != "") continue;
-        const auto keyring = hosts::HostFiles(directory).open_keyring();
-        const auto stored = keyring ? spec_from_lines(keyring->settings) : Spec();
-        const auto own = spec_from_lines(spec_lines({{entry.key, {""}}}));
-        if (stored && own && agree_on(*stored, *own, entry.key))
-            entry.values[0] = spec_file(*own, entry.key);
-    }
-}
-
 }  // namespace
 
 ConfigReader::ConfigReader(Commands commands, std::string_view command)
@@ -49,7 +37,7 @@ base::Status ConfigReader::add_config_file(const std::string& path) {
     TRY(const std::string text, base::read_file(path));
     TRY(Settings file, parse_settings(text, path));
     if (const std::string directory = file.text("host-dir"); !directory.empty()) {
-        read_as_stored(directory, &file);
+        migrate_copied_settings(hosts::HostFiles(directory), &file);
         TRY_VOID(read_overrides(directory));
         const std::string overrides = directory + "/" + kOverridesFile;
         TRY_VOID(add_text(base::read_file(overrides).value_or(""), overrides));

@@ -5,6 +5,7 @@ sources += files(
   'config_reader.cc',
   'convergence.cc',
   'hazards.cc',
+  'migrations.cc',
   'reader.cc',
   'role_serving.cc',
   'setting.cc',

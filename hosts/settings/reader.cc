@@ -6,6 +6,7 @@
 #include <boost/algorithm/string/trim.hpp>
 
 #include "base/check.h"
+#include "hosts/settings/migrations.h"
 #include "hosts/system/errors.h"
 #include "hosts/upstream_flags/table.h"
 
@@ -111,6 +112,7 @@ base::Status SettingReader::add_entry(Setting entry, const std::string& origin,
         if (!is_strict()) return {};
         return unknown_key(table_, entry.key, options_.unknown_key_hint);
     }
+    if (!is_strict()) migrate_setting(&entry);
     auto texts = texts_of(entry, setting->value);
     if (texts && is_negated) texts = negated(entry.key, *texts);
     if (!texts) return texts.error();
@@ -127,8 +129,7 @@ base::Status SettingReader::apply() const {
     for (const SettingDeclaration& setting : table_.all()) {
         const auto found = given_.find(setting.name);
         if (found == given_.end()) continue;
-        const Texts& values = found->second.values;
-        const auto done = apply(setting, is_strict() ? values : stored_values(&setting, values));
+        const auto done = apply(setting, found->second.values);
         const Scope scope = setting.traits.scope;
         const bool is_essential = scope == Scope::kCluster || scope == Scope::kHost;
         if (!done && (is_essential || is_strict())) return at(found->second.origin, done.error());

@@ -27,8 +27,8 @@ class SettingReader {
         std::vector<hosts::upstream_flags::Component> upstream{};
         // Ends the error for an unknown key. If it is empty, the reader is for a program that only
         // looks at another one's settings, and that a typo must not stop. It then skips unknown
-        // keys, and bad values except in Scope::kCluster and Scope::kHost. It takes empty values as
-        // stored_values() does.
+        // keys, and bad values except in Scope::kCluster and Scope::kHost. It takes the values of
+        // a file as migrate_setting() does.
         std::string unknown_key_hint{};
         std::string dashes = "--";  // before the name of a setting in an error
     };

@@ -40,12 +40,6 @@ std::string shown_value(const SettingDeclaration* setting, const std::string& te
     return (is_secret && !text.empty()) || has_credentials ? "CLASSIFIED" : text;
 }
 
-Texts stored_values(const SettingDeclaration* setting, Texts values) {
-    if (setting == nullptr || values != Texts{""}) return values;
-    if (setting->value.shape == Binding::Shape::kSwitch) return {"true"};
-    return setting->value.type == "INT" || setting->value.type == "SIZE" ? Texts{"0"} : values;
-}
-
 namespace binding {
 
 namespace {
@@ -143,14 +137,13 @@ Binding one_of(std::string& field, Texts choices) {
 
 Binding toggle(bool& field) {
     const auto read = [&field](const Texts& texts) -> base::Status {
-        constexpr std::string_view kOn[] = {"true", "t", "yes", "y", "on", "enable", "+"};
-        constexpr std::string_view kOff[] = {"false", "f", "no", "n", "off", "disable", "-"};
+        constexpr std::string_view kOn[] = {"true", "t", "yes", "y", "on", "1"};
+        constexpr std::string_view kOff[] = {"false", "f", "no", "n", "off", "0"};
         const std::string word = base::to_lower(texts[0]);
-        const auto number = parse_number(word);
         const bool is_on = std::ranges::count(kOn, word) > 0;
-        if (!is_on && !number && std::ranges::count(kOff, word) == 0)
+        if (!is_on && std::ranges::count(kOff, word) == 0)
             return unexpected("true or false", texts[0]);
-        field = is_on || number.value_or(0) > 0;
+        field = is_on;
         return {};
     };
     return {.field = &field,

@@ -122,10 +122,6 @@ class SettingTable {
 // is null for an unknown key.
 std::string shown_value(const SettingDeclaration* setting, const std::string& text);
 
-// What `values` stand for in a stored specification. That may hold an empty switch, which is on, or
-// an empty number, which is 0. In new input, both are errors. `setting` is null for an unknown key.
-Texts stored_values(const SettingDeclaration* setting, Texts values);
-
 // The types of settings. Bounds include both ends.
 namespace binding {
 

@@ -17,6 +17,7 @@
 #include "hosts/keys/host_files.h"
 #include "hosts/settings/config_lines.h"
 #include "hosts/settings/config_reader.h"
+#include "hosts/settings/migrations.h"
 #include "hosts/settings/settings.h"
 #include "hosts/system/aliases.h"
 #include "hosts/system/text.h"
@@ -147,17 +148,7 @@ base::Result<Spec> parse_spec(std::string_view text, std::string_view source) {
 }
 
 base::Result<Spec> spec_from_lines(const std::vector<std::string>& lines) {
-    Spec out;
-    // Earlier releases stored repeated keys, of which the first counted.
-    for (const auto& line : lines) {
-        TRY(Spec one, parse_spec(line, "the cluster's settings"));
-        out.merge(one);
-    }
-    for (auto& [key, values] : out) {
-        const bool is_negated = key.starts_with("no-");
-        values = stored_values(server_setting(key.substr(is_negated ? 3 : 0)), std::move(values));
-    }
-    return out;
+    return migrate_spec(lines);
 }
 
 std::vector<std::string> spec_lines(const Spec& spec) {

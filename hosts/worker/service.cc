@@ -301,7 +301,7 @@ class WorkerService : private Steps {
         TRY(const int mtu, mtu_at(view_.address));
         mtu_ = mtu;
         TRY_VOID(update_file(view_.config.cni_file(), cni_config(cidr, mtu)));
-        // Earlier releases put it there.
+        // Another runtime would use one that is left there.
         if (view_.config.cni_file() != kSharedCniConfig) ::unlink(kSharedCniConfig);
         const std::string cni = ptp_config(cidr, mtu);
         if (probe_ != nullptr && probe_->cni() == cni) return {};

@@ -89,39 +89,15 @@ TEST(ConfigReader, NoSwitchOrNumberMayBeEmpty) {
     Config config;
     const SettingTable table = declare_settings(config, subcommand::kServer);
     for (const SettingDeclaration& setting : table.all()) {
-        if (stored_values(&setting, {""}) == Texts{""}) continue;
+        const Binding& value = setting.value;
+        if (value.shape != Binding::Shape::kSwitch && value.type != "INT" && value.type != "SIZE")
+            continue;
         EXPECT_THAT(error_in(setting.name + ": ''"), HasSubstr("f.yaml:1: ")) << setting.name;
     }
     EXPECT_EQ(error_in("insecure: ''"), "f.yaml:1: --insecure: expected true or false, not \"\"");
     EXPECT_THAT(error_in("no-anonymous-auth: ''"), HasSubstr("expected true or false"));
     EXPECT_THAT(error_in("snapshot-keep: ''"), HasSubstr("expected a whole number"));
     EXPECT_EQ(error_in("vip-patience: ''\ncontrollers: ''\nsnapshot-schedule: ''"), "");
-}
-
-TEST(ConfigReader, EmptyValuesOfAStoredSpecificationKeepTheirMeaning) {
-    const auto directory = make_temporary_directory().value();
-    const hosts::HostFiles files(*directory);
-    hosts::Keyring keyring = hosts::make_keyring({}).value();
-    keyring.settings = {"network-policy: \"\"", "audit-log-maxage: ''", "no-anonymous-auth: ''"};
-    const std::string key(base::kSealKeyBytes, 'k'), file = files.path("config.yaml");
-    ASSERT_TRUE(files.write_cluster_key(key));
-    ASSERT_TRUE(files.write_keyring(hosts::seal_keyring(keyring, key).value()));
-    EXPECT_EQ(spec_text(spec_from_lines(keyring.settings).value()),
-              "audit-log-maxage: 0\nnetwork-policy: true\nno-anonymous-auth: true\n");
-
-    const auto start_with = [&](const std::string& lines) -> base::Result<Config> {
-        TRY_VOID(base::write_file_atomic(file, "host-dir: " + *directory + "\n" + lines));
-        ConfigReader reader(subcommand::kServer, "server");
-        TRY_VOID(reader.add_config_file(file));
-        TRY_VOID(reader.finish());
-        return std::move(reader.config);
-    };
-    const auto config =
-        start_with("network-policy: ''\nno-anonymous-auth: ''\naudit-log-maxage: ''");
-    ASSERT_TRUE(config) << config.error().message;
-    EXPECT_TRUE(config->workers.enforces_network_policy);
-    EXPECT_FALSE(config->api.anonymous);
-    EXPECT_FALSE(start_with("unsafe-no-fsync: ''"));
 }
 
 TEST(SettingTable, EachDefaultReadsBackAndEachSettingIsComplete) {

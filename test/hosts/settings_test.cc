@@ -29,7 +29,7 @@ TEST(Settings, ReadsListsAndAliases) {
 }
 
 TEST(Settings, KeepsTheLinesOfKeys) {
-    const auto settings = parse_settings("# caf\xE9\r\n\t\ra:\t1\r\n\t# indented\nb: 2\na: 1", "f");
+    const auto settings = parse_settings("# one\r\n\ra:\t1\r\n  # indented\nb: 2\na: 1", "f");
     ASSERT_TRUE(settings) << settings.error().message;
     ASSERT_EQ(settings->entries.size(), 2U);
     EXPECT_EQ(settings->entries[0].line, 3);
@@ -37,16 +37,9 @@ TEST(Settings, KeepsTheLinesOfKeys) {
     EXPECT_EQ(settings->text("a"), "1");
 }
 
-TEST(Settings, ToleratesWhatAHostDirectoryMayHold) {
-    const auto settings = parse_settings(
-        "\xEF\xBB\xBF# f\xFCr\nkeep: 7 # f\xFCr\nquoted: 'it''s # not' # \xFC\nlist:\n-\ta\n- \tb\n"
-        "flow: [c,\n\t]\n",
-        "f");
-    ASSERT_TRUE(settings) << settings.error().message;
-    EXPECT_EQ(settings->text("keep"), "7");
-    EXPECT_EQ(settings->text("quoted"), "it's # not");
-    EXPECT_EQ(settings->list("list"), Texts({"a", "b"}));
-    EXPECT_EQ(settings->list("flow"), Texts({"c"}));
+TEST(Settings, InvalidYamlIsAnErrorWithItsLine) {
+    for (const char* text : {"a: 1\n# f\xFCr\n", "list:\n-\ta\n"})
+        EXPECT_TRUE(settings_error(text).starts_with("config.yaml:2:")) << settings_error(text);
 }
 
 TEST(Settings, AHashInsideAMultiLineScalarIsNotAComment) {
