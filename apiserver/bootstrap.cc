@@ -16,6 +16,7 @@
 #include "apiserver/proxy/local_api_services.h"
 #include "apiserver/flow/defaults.h"
 #include "apiserver/proxy/front_proxy.h"
+#include "apiserver/auth/migrations.h"
 #include "apiserver/auth/policy.h"
 #include "apiserver/server.h"
 #include "base/file.h"
@@ -29,7 +30,6 @@ namespace core = api::core;
 namespace {
 
 constexpr const char* kClientAuthority = "client-ca-file";
-constexpr const char* kAutoUpdateKey = "rbac.authorization.kubernetes.io/autoupdate";
 
 base::Task<void> ensure(Registry& registry, const api::ResourceInfo* resource,
                         std::string namespace_name, std::shared_ptr<api::Message> object) {
@@ -81,7 +81,7 @@ base::Task<void> ensure_policy(Registry& registry) {
     if (!last)
         CO_TRY_VOID(registry.caches().of(last_resource).check_decodable(
             last_resource.storage_key(last_meta.namespace_(), last_meta.name())));
-    const bool is_upgrade = !last || api::annotation(*last->object(), kAutoUpdateKey).empty();
+    const bool is_upgrade = !last || needs_migration(*last->object());
     for (const auto& part : policy) {
         constexpr std::string_view kPart = "system:aggregate-to-";
         const std::string& name = api::meta_of(*part).name();
@@ -89,7 +89,7 @@ base::Task<void> ensure_policy(Registry& registry) {
         api::rbac::ClusterRole collector;
         collector.mutable_metadata()->set_name(name.substr(kPart.size()));
         if (const auto stored = find(registry, collector))
-            keep_added_rules(*stored->object(), part.get());
+            migrate_added_rules(*stored->object(), part.get());
     }
     for (const std::shared_ptr<api::Message>& wanted : policy) {
         const auto& resource = api::resource_of(wanted->GetDescriptor());

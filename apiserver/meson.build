@@ -31,7 +31,7 @@ sources = files(
   'handlers/load_handler.cc', 'flow/matching.cc', 'flow/memory_budget.cc', 'flow/memory_guard.cc', 'flow/priorities.cc', 'flow/request_log.cc',
   'flow/seats.cc', 'flow/shedding.cc', 'flow/ticket.cc', 'flow/usage.cc', 'handlers/list_response.cc',
   'http/list_sender.cc', 'http/shared_pieces.cc', 'operations/scan.cc',
-  'registry/decoded_size.cc', 'auth/policy_update.cc', 'registry/registry.cc', 'registry/remove.cc', 'registry/versions.cc',
+  'registry/decoded_size.cc', 'auth/migrations.cc', 'auth/policy_update.cc', 'registry/registry.cc', 'registry/remove.cc', 'registry/versions.cc',
   'registry/draft.cc', 'registry/write.cc', 'registry/cel_runner.cc', 'registry/in_namespace.cc', 'registry/key_queues.cc',
   'registry/shared_update.cc')
 sources += encryption_sources

@@ -63,7 +63,6 @@ constexpr Binding kBindings[] = {
 
 constexpr const char* kGroup = "rbac.authorization.k8s.io";
 constexpr const char* kAggregate = "rbac.authorization.k8s.io/aggregate-to-";
-constexpr const char* kAutoUpdate = "rbac.authorization.kubernetes.io/autoupdate";
 constexpr const char* kBootstrapping = "kubernetes.io/bootstrapping";
 constexpr std::string_view kController = "system:controller:";
 
@@ -90,7 +89,7 @@ void name(std::string_view path, api::meta::ObjectMeta* m) {
     if (slash != path.npos) m->set_namespace_(std::string(path.substr(0, slash)));
     m->set_name(std::string(path.substr(slash == path.npos ? 0 : slash + 1)));
     (*m->mutable_labels())[kBootstrapping] = "rbac-defaults";
-    (*m->mutable_annotations())[kAutoUpdate] = "true";
+    (*m->mutable_annotations())[kAutoUpdateKey] = "true";
 }
 
 using ClusterRoles = std::map<std::string, std::shared_ptr<rbac::ClusterRole>>;

@@ -7,6 +7,7 @@
 #include "api/codec/json.h"
 #include "api/codec/yaml.h"
 #include "api/proto/rbac_v1.pb.h"
+#include "apiserver/auth/migrations.h"
 #include "apiserver/auth/rbac.h"
 
 namespace apiserver {
@@ -83,7 +84,7 @@ TEST(Policy, RolesOfTheFirstReleaseLoseWhatTheyGrantedTooMuch) {
 
     // What somebody added himself is collected from now on.
     const auto collected = part("ClusterRole", "system:aggregate-to-admin");
-    keep_added_rules(role(kFirstAdmin), collected.get());
+    migrate_added_rules(role(kFirstAdmin), collected.get());
     EXPECT_TRUE(allows(*collected, "get", "widgets", "example.com"));
     EXPECT_FALSE(allows(*collected, "delete", "namespaces"));
 }
