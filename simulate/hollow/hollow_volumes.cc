@@ -77,7 +77,7 @@ void restrict_to_zone_of(const api::core::Node& node, PersistentVolume* volume) 
 
 base::Task<void> remove_hollow_class(std::shared_ptr<api::Client> client) {
     const auto found = co_await client->get<StorageClass>("", kClass);
-    if (!found && found.error().code != base::Code::kNotFound) co_return found.error();
+    if (!found && !api::is_not_found(found.error())) co_return found.error();
     if (!found || (*found)->provisioner() != kProvisioner) co_return base::Status();
     co_return co_await client->remove<StorageClass>("", kClass);
 }

@@ -6,6 +6,7 @@
 
 #include "api/hollow.h"
 #include "api/object.h"
+#include "api/status.h"
 #include "api/util.h"
 #include "simulate/hollow/hollow_volumes.h"
 
@@ -67,7 +68,7 @@ base::Task<void> RealNodeWatch::clear_away_hollow_nodes() {
         if (!node.spec().providerid().starts_with(api::kHollowProvider)) continue;
         // Another process of hollow nodes may be doing the same.
         const auto done = co_await client_->remove<api::core::Node>("", node.metadata().name());
-        if (!done && done.error().code != base::Code::kNotFound) co_return done;
+        if (!done && !api::is_not_found(done.error())) co_return done;
     }
     co_return co_await remove_hollow_class(client_);
 }
