@@ -8,8 +8,10 @@
 namespace base {
 
 // 1: 56655553.
-// 2: An agent reports on its process, and a node reloads its manifests without a restart.
+// 2: An agent reports on its process, and a node reloads its manifests without a restart. A
+//    snapshot is sent as files.
 inline constexpr std::uint32_t kClusterVersion = 2;
+inline constexpr std::uint32_t kVersionOfSnapshotFiles = 2;
 inline constexpr std::uint32_t kOldestClusterVersion = kClusterVersion - 1;
 
 // Follows the name of a member of an older version.

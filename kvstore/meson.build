@@ -3,12 +3,12 @@ subdir('proto')
 
 sources = files(
   'auth/auth_state.cc', 'auth/calls.cc', 'auth/checks.cc', 'auth/key_ranges.cc', 'auth/tokens.cc', 'core/alarms.cc', 'core/auto_compactor.cc', 'core/lessor.cc',
-  'core/member_checks.cc', 'core/shared_compaction.cc', 'core/shared_ranges.cc', 'core/watch_hub.cc', 'mvcc/ballast.cc', 'mvcc/catalogue.cc', 'mvcc/db.cc',
-  'mvcc/files.cc', 'mvcc/hash.cc', 'mvcc/key_counts.cc', 'mvcc/level.cc', 'mvcc/live_size.cc', 'mvcc/pacer.cc', 'mvcc/range_reader.cc', 'mvcc/reads.cc', 'mvcc/record.cc',
+  'core/member_checks.cc', 'core/shared_compaction.cc', 'core/shared_ranges.cc', 'core/watch_history.cc', 'core/watch_hub.cc', 'core/revision_reader.cc', 'mvcc/ballast.cc', 'mvcc/catalogue.cc', 'mvcc/db.cc',
+  'mvcc/db_checkpoint.cc', 'mvcc/erased_spans.cc', 'mvcc/table_checksums.cc', 'mvcc/table_transfer.cc', 'mvcc/estimate.cc', 'mvcc/files.cc', 'mvcc/hash.cc', 'mvcc/merges.cc', 'mvcc/sorter.cc', 'mvcc/versions_in_order.cc', 'mvcc/key_counts.cc', 'mvcc/level.cc', 'mvcc/live_size.cc', 'mvcc/pacer.cc', 'mvcc/range_reader.cc', 'mvcc/reads.cc', 'mvcc/record.cc',
   'mvcc/record_cursor.cc', 'mvcc/response_memory.cc', 'mvcc/rests.cc', 'mvcc/schema.cc', 'mvcc/snapshot.cc', 'mvcc/snapshot_parser.cc', 'mvcc/space.cc', 'mvcc/store.cc',
   'mvcc/system_env.cc', 'mvcc/tables_env.cc', 'mvcc/unfinished.cc', 'mvcc/validate.cc')
 kv_core_lib = static_library('kvstore_core', sources,
-  override_options: hot, dependencies: [base_dep, kv_proto_dep, dep_leveldb])
+  override_options: hot, dependencies: [base_dep, kv_proto_dep, dep_leveldb, cpp.find_library('snappy', has_headers: 'snappy.h')])
 kv_core_dep = declare_dependency(link_with: kv_core_lib, dependencies: [base_dep, kv_proto_dep, dep_leveldb])
 
 sources = files(
@@ -18,14 +18,14 @@ kv_backup_lib = static_library('kvstore_backup', sources,
 kv_backup_dep = declare_dependency(link_with: kv_backup_lib, dependencies: [kv_core_dep, dep_openssl])
 
 sources = files(
-  'node/hash_check.cc', 'node/lanes.cc', 'node/local_client.cc', 'node/machine.cc', 'node/machine_auth.cc', 'node/machine_space.cc', 'node/node.cc', 'node/node_auth.cc', 'node/node_cluster.cc', 'node/node_health.cc',
+  'node/hash_check.cc', 'node/lanes.cc', 'node/local_client.cc', 'node/machine.cc', 'node/machine_auth.cc', 'node/machine_snapshots.cc', 'node/machine_space.cc', 'node/node.cc', 'node/node_auth.cc', 'node/node_cluster.cc', 'node/node_health.cc',
   'node/node_forwarding.cc', 'node/node_leases.cc', 'node/node_maintenance.cc', 'node/operation_times.cc', 'server/membership_watch.cc', 'node/renewals.cc', 'node/state_guard.cc', 'node/timers.cc')
 kv_node_lib = static_library('kvstore_node', sources,
   cpp_pch: 'pch/node_pch.h',
   override_options: hot, dependencies: [base_dep, kv_core_dep])
 kv_node_dep = declare_dependency(link_with: kv_node_lib, dependencies: [kv_core_dep, kv_replica_dep])
 
-kv_restore_lib = static_library('kvstore_restore', 'backup/checkpoint.cc', 'backup/restore.cc', 'backup/salvage.cc',
+kv_restore_lib = static_library('kvstore_restore', 'backup/bulk_load.cc', 'backup/checkpoint.cc', 'backup/restore.cc', 'backup/salvage.cc',
   build_by_default: false, dependencies: [kv_backup_dep, kv_replica_dep])
 kv_restore_dep = declare_dependency(link_with: kv_restore_lib, dependencies: [kv_backup_dep, kv_node_dep, kv_host_dep])
 

@@ -261,6 +261,11 @@ const AuthState::Allowed& AuthState::allowed(const authpb::User& user) const {
     return out;
 }
 
+base::Result<const AuthState::Allowed*> AuthState::keys_of(const Caller& caller) const {
+    TRY(const authpb::User* who, subject(caller));
+    return who != nullptr ? &allowed(*who) : nullptr;
+}
+
 base::Status AuthState::may_read(const Caller& caller, std::string_view key,
                                  std::string_view range_end) const {
     TRY(const authpb::User* who, subject(caller));

@@ -74,12 +74,14 @@ class AuthState {
                            std::string_view range_end) const;
     base::Status may_administrate(const Caller& caller) const;
 
-  private:
     struct Allowed {
         KeyRanges read;
         KeyRanges write;
     };
+    // The caller's keys, with the same errors. Null: all. Valid until the next operation.
+    base::Result<const Allowed*> keys_of(const Caller& caller) const;
 
+  private:
     void changed();
     void save_state();
     void save(const authpb::User& user);

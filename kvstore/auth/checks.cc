@@ -10,13 +10,26 @@ namespace pb = etcdserverpb;
 
 namespace {
 
+// It looks at one key for each permitted range in which the lease has keys.
+base::Status permits_keys_of(const AuthState& auth, const MvccStore& store, const Caller& caller,
+                             std::int64_t lease, KeyRanges AuthState::Allowed::*access) {
+    if (lease == 0 || auth.may_administrate(caller)) return {};
+    const auto allowed = auth.keys_of(caller);
+    base::Status out;
+    store.skim_lease_keys(lease, [&](std::string_view key) -> std::optional<std::string> {
+        if (allowed && *allowed == nullptr) return std::nullopt;
+        if (allowed && ((*allowed)->*access).contains(key, {}))
+            return ((*allowed)->*access).end_after(key);
+        out = allowed ? errors::permission_denied() : allowed.error();
+        return std::nullopt;
+    });
+    return out;
+}
+
 // A lease takes its keys with it: who may not write them may neither revoke it nor put a key on it.
 base::Status may_write_keys_of(const AuthState& auth, const MvccStore& store, const Caller& caller,
                                std::int64_t lease) {
-    if (lease == 0 || auth.may_administrate(caller)) return {};
-    for (const auto& key : store.lease_keys(lease))
-        TRY_VOID(auth.may_write(caller, key, {}));
-    return {};
+    return permits_keys_of(auth, store, caller, lease, &AuthState::Allowed::write);
 }
 
 base::Status may(const AuthState& auth, const MvccStore& store, const Caller& caller,
@@ -89,10 +102,7 @@ base::Status may_list_leases(const AuthState& auth, const MvccStore& store, cons
 
 base::Status may_list_keys_of(const AuthState& auth, const MvccStore& store, const Caller& caller,
                               std::int64_t lease) {
-    if (auth.may_administrate(caller)) return {};
-    for (const auto& key : store.lease_keys(lease))
-        TRY_VOID(auth.may_read(caller, key, {}));
-    return {};
+    return permits_keys_of(auth, store, caller, lease, &AuthState::Allowed::read);
 }
 
 base::Status may_apply(const AuthState& auth, const MvccStore& store, const Command& command) {

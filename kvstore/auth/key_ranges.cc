@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "base/check.h"
 #include "kvstore/mvcc/schema.h"
 
 namespace kvstore::auth {
@@ -44,6 +45,12 @@ bool KeyRanges::contains(std::string_view key, std::string_view range_end) const
     const Interval& candidate = *--after;
     if (!candidate.end) return true;
     return asked.end && *asked.end <= *candidate.end;
+}
+
+std::optional<std::string> KeyRanges::end_after(std::string_view key) const {
+    const auto after = std::ranges::upper_bound(intervals_, key, {}, &Interval::begin);
+    CHECK(after != intervals_.begin());
+    return std::prev(after)->end;
 }
 
 }  // namespace kvstore::auth

@@ -14,6 +14,8 @@ class KeyRanges {
     // empty key with a range end is the first key. An interval without keys counts as its begin.
     void add(std::string_view key, std::string_view range_end);
     bool contains(std::string_view key, std::string_view range_end) const;
+    // The first key after `key`, which it contains, that it does not contain. May be none.
+    std::optional<std::string> end_after(std::string_view key) const;
 
   private:
     struct Interval {

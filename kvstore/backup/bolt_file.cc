@@ -1,6 +1,7 @@
 #include "kvstore/backup/bolt_file.h"
 
 #include <fmt/format.h>
+#include <sys/mman.h>
 
 #include <algorithm>
 #include <optional>
@@ -72,10 +73,25 @@ base::Result<std::unique_ptr<BoltFile>> BoltFile::open(const std::string& path,
     return out;
 }
 
+// The pages stay in the kernel's cache, and are mapped again if a view needs them.
+void BoltFile::note_read(std::size_t bytes) const {
+    constexpr std::size_t kMaxResidentBytes = 32 << 20;
+    resident_bytes_ += bytes;
+    if (resident_bytes_ < kMaxResidentBytes) return;
+    resident_bytes_ = 0;
+    (void)::madvise(const_cast<char*>(data_.data()), data_.size(), MADV_DONTNEED);
+}
+
 base::Status BoltFile::check_digest() {
     const std::size_t digest = data_.size() % kBlock == base::kSha256Bytes ? base::kSha256Bytes : 0;
     data_.remove_suffix(digest);
-    sha256_ = base::sha256(data_);
+    base::Sha256 sha;
+    constexpr std::size_t kPart = 1 << 20;
+    for (std::size_t at = 0; at < data_.size(); at += kPart) {
+        sha.add(data_.substr(at, kPart));
+        note_read(kPart);
+    }
+    sha256_ = sha.finish();
     if (has_checksum() && sha256_ != mapping_.bytes().substr(data_.size()))
         return base::data_loss(path_ + ": corrupt snapshot: the SHA-256 checksum does not match");
     return {};
@@ -106,6 +122,7 @@ base::Result<std::string_view> BoltFile::page(std::uint64_t id) const {
     const std::uint64_t pages = std::uint64_t{base::load_le<std::uint32_t>(rest.data() + 12)} + 1;
     if (pages > high_water_ - id)
         return damaged(fmt::format("page {} extends past the end of the file", id));
+    note_read(pages * page_size_);
     return rest.substr(0, pages * page_size_);
 }
 

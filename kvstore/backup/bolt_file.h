@@ -42,6 +42,7 @@ class BoltFile {
     explicit BoltFile(std::string path) : path_(std::move(path)) {}
     base::Status read_head();
     base::Status check_digest();
+    void note_read(std::size_t bytes) const;
     base::Error damaged(std::string_view what) const;
 
     // A page's elements; `inline_page` when it lies in a bucket's value instead of at `id`.
@@ -58,6 +59,7 @@ class BoltFile {
     std::size_t page_size_ = 0;
     std::uint64_t root_ = 0;
     std::uint64_t high_water_ = 0;
+    mutable std::size_t resident_bytes_ = 0;
 };
 
 }  // namespace kvstore

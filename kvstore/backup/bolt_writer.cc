@@ -123,7 +123,8 @@ base::Status BoltWriter::add(std::size_t level, std::string_view key, std::strin
 base::Result<std::uint64_t> BoltWriter::write_page(std::size_t level) {
     const std::uint64_t id = next_page_;
     const std::string page = levels_[level].encode(id, level == 0 ? kLeafPage : kBranchPage);
-    levels_[level] = {};
+    levels_[level].elements.clear();
+    levels_[level].data.clear();
     next_page_ += page.size() / kPageBytes;
     buffer_ += page;
     if (buffer_.size() >= kBufferBytes) TRY_VOID(write_out());
@@ -131,7 +132,9 @@ base::Result<std::uint64_t> BoltWriter::write_page(std::size_t level) {
 }
 
 base::Status BoltWriter::write_out() {
-    return base::write_all(fd_, std::exchange(buffer_, {}), path_);
+    TRY_VOID(base::write_all(fd_, buffer_, path_));
+    buffer_.clear();
+    return {};
 }
 
 base::Status BoltWriter::end_bucket() {

@@ -8,6 +8,7 @@
 #include "base/check.h"
 #include "base/file.h"
 #include "base/loop.h"
+#include "kvstore/backup/bulk_load.h"
 #include "kvstore/backup/checkpoint.h"
 #include "kvstore/mvcc/schema.h"
 #include "kvstore/mvcc/snapshot.h"
@@ -20,31 +21,9 @@
 namespace kvstore {
 namespace {
 
-constexpr std::size_t kCommitBytes = 1 << 20;
 // Where a restored log begins: with a state behind it, so that a member whose database is lost gets
 // it from the others and never builds it from the log alone.
 constexpr raft::Position kStart{raft::Index(1), raft::Term(1)};
-
-base::Status write_versions(const SnapshotFile& file, Database& db) {
-    MvccStore store(db);
-    store.wants_events = false;
-    std::size_t uncommitted = 0;
-    TRY_VOID(file.for_each_version([&](const SnapshotFile::Version& version) {
-        const std::string_view key = version.record.key;
-        if (key.empty()) return base::Status();
-        if (version.is_deletion)
-            store.take_deletion(version.revision, version.sub, key);
-        else
-            store.take_version(version.revision, version.sub, version.record);
-        uncommitted += version.bytes.size();
-        if (uncommitted < kCommitBytes) return base::Status();
-        db.commit();
-        uncommitted = 0;
-        return base::Status();
-    }));
-    db.commit();
-    return {};
-}
 
 void write_tail(const SnapshotTail& tail, Database& db) {
     MvccStore store(db);
@@ -120,7 +99,7 @@ base::Result<Restored> write_database(const RestoreOptions& options, const raft:
     TRY_VOID(base::make_directories(options.directory, 0700));
     DatabaseDirectory directory(options.directory + "/db", {});
     TRY(const auto db, directory.open());
-    TRY_VOID(write_versions(*file, *db));
+    TRY(snapshot.keys, load_versions(*file, *db));
     if (options.tail) {
         TRY_VOID(db->sync());
         TRY(const SnapshotTail tail, options.tail(snapshot));

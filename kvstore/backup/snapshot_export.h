@@ -7,7 +7,6 @@
 #include <memory>
 #include <stop_token>
 #include <string>
-#include <vector>
 
 #include "base/file.h"
 #include "base/result.h"
@@ -28,35 +27,16 @@ class SnapshotExport {
         std::uint64_t bytes = 0;
     };
     // Once. Blocking; on any one thread, with rests while the store is written to. In between it
-    // needs as much again of the directory's disk, and 24 bytes of memory for each version of a
-    // key. ResourceExhausted where more than a megabyte would leave the disk less than kLeftBytes;
-    // Cancelled soon after `stop` was asked for.
+    // needs as much again of the directory's disk. ResourceExhausted where that would leave less
+    // than kLeftBytes; Cancelled soon after `stop` was asked for.
     base::Result<File> write(const std::string& directory, const std::stop_token& stop = {});
     // For the member, which goes on.
     static constexpr std::uint64_t kLeftBytes = std::uint64_t{128} << 20;
 
   private:
-    struct Version {
-        enum class Kind : std::uint8_t { kRecord, kLarge, kDeletion };
-        std::int64_t revision = 0;
-        std::uint64_t at = 0;  // in spool_: its record, or its key
-        std::uint32_t bytes = 0;
-        Kind kind = Kind::kRecord;
-    };
-    using Versions = std::vector<Version>;
-
     std::int64_t number(std::string_view key) const;
-    base::Result<std::string> bytes_of(const Version& version) const;
-    // LevelDB has versions in the order of keys, etcd in that of revisions.
-    base::Status gather();
-    base::Status spool(Version version, std::string_view bytes);
-    base::Status write_spool();
     // Between megabytes: somebody still wants them, and there is room.
     base::Status may_go_on() const;
-    // Of one revision: in the order in which they happened, as far as that can be known.
-    base::Status order(Versions::iterator begin, Versions::iterator end) const;
-    base::Result<std::string> key_of(const Version& version) const;
-    base::Result<std::string> record_of(const Version& version) const;
     base::Status write_versions(BoltWriter& out);
     base::Status write_users(BoltWriter& out) const;
     base::Status write_leases(BoltWriter& out) const;
@@ -69,10 +49,6 @@ class SnapshotExport {
     const SnapshotOrigin origin_;
     std::string directory_;
     std::stop_token stop_;
-    Versions versions_;
-    std::unique_ptr<base::UnnamedFile> spool_;
-    std::string buffer_;  // on its way there
-    std::uint64_t spooled_ = 0;
 };
 
 }  // namespace kvstore

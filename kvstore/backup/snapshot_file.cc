@@ -88,10 +88,15 @@ base::Result<AuthRecord> SnapshotFile::auth() const {
 }
 
 base::Result<std::int64_t> SnapshotFile::compacted() const {
+    TRY(const std::int64_t finished, compaction(etcd::kFinishedCompaction));
+    TRY(const std::int64_t scheduled, compaction(etcd::kScheduledCompaction));
+    return std::max(finished, scheduled);
+}
+
+base::Result<std::int64_t> SnapshotFile::compaction(std::string_view name) const {
     std::int64_t out = 0;
     TRY_VOID(bolt_->for_each(etcd::kMeta, [&](std::string_view key, std::string_view value) {
-        if (key != etcd::kFinishedCompaction && key != etcd::kScheduledCompaction)
-            return base::Status();
+        if (key != name) return base::Status();
         const auto at = etcd::parse_revision(value);
         if (!at) return base::Status(damaged("cannot decode the compacted revision"));
         out = std::max(out, at->main);
@@ -115,18 +120,27 @@ base::Result<SnapshotSummary> SnapshotFile::summary() const {
             return base::Status();
         }));
     }
-    boost::unordered_flat_set<std::string_view, std::hash<std::string_view>> live;
+    TRY(out.compacted, compacted());
+    TRY(const std::int64_t finished, compaction(etcd::kFinishedCompaction));
+    // A finished compaction leaves one version of a key. After it, each version says whether it
+    // begins or ends its key's life. Only etcd writes a file during a compaction.
+    boost::unordered_flat_set<std::string_view, std::hash<std::string_view>> half_compacted;
+    std::int64_t keys = 0;
     TRY_VOID(for_each_version([&](const Version& version) {
         out.revision = version.revision;
         if (version.record.key.empty()) return base::Status();
         ++out.versions;
-        if (version.is_deletion)
-            live.erase(version.record.key);
+        if (version.revision > out.compacted)
+            keys += version.is_deletion ? -1 : static_cast<int>(version.record.version == 1);
+        else if (finished == out.compacted)
+            keys += static_cast<int>(!version.is_deletion);
+        else if (version.is_deletion)
+            half_compacted.erase(version.record.key);
         else
-            live.insert(version.record.key);
+            half_compacted.insert(version.record.key);
         return base::Status();
     }));
-    out.keys = live.size();
+    out.keys = std::max<std::int64_t>(0, keys + std::ssize(half_compacted));
     TRY_VOID(for_each_lease([&](std::int64_t /*id*/, const LeaseRecord& /*lease*/) {
         ++out.leases;
         return base::Status();
@@ -137,7 +151,6 @@ base::Result<SnapshotSummary> SnapshotFile::summary() const {
     }));
     TRY_VOID(for_each_role([](const authpb::Role& /*role*/) { return base::Status(); }));
     TRY_VOID(auth());
-    TRY(out.compacted, compacted());
     if (out.compacted > out.revision)
         return damaged(
             fmt::format("the compacted revision {} is greater than the latest revision {}",

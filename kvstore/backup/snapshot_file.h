@@ -70,6 +70,7 @@ class SnapshotFile {
     SnapshotFile(std::string path, std::unique_ptr<BoltFile> bolt)
         : path_(std::move(path)), bolt_(std::move(bolt)) {}
     base::Error damaged(std::string_view what) const;
+    base::Result<std::int64_t> compaction(std::string_view name) const;
     template <class Record, class Visit>
     base::Status for_each_record(std::string_view bucket, const Visit& visit) const;
 

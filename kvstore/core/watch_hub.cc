@@ -3,38 +3,9 @@
 #include <algorithm>
 #include <utility>
 
-#include "base/check.h"
+#include "kvstore/core/watch_state.h"
 
 namespace kvstore {
-namespace {
-// What one watcher is given from history at a time.
-constexpr std::size_t kCatchUpEvents = 512;
-// So much of it is kept for others who miss the same, each at most 1 MiB and one revision.
-constexpr std::size_t kMissedKept = 8;
-// A single revision may be larger. Only the last one of those is kept.
-constexpr std::size_t kLargeMissedBytes = std::size_t{2} << 20;
-// What pump() does at a time: of reading, which is the longest part, and of handing out.
-constexpr std::uint64_t kReadsAPump = 16;
-constexpr int kDeliveriesAPump = 2000;
-}  // namespace
-
-struct WatchHub::Watcher {
-    // What is looked at for every batch lies together.
-    std::int64_t next_revision = 0;  // the first that is not delivered
-    WatchSink* sink = nullptr;
-    bool is_behind = false;  // it is in behind_
-    Request request;
-    schema::KeyInterval interval;
-    std::int64_t id = 0;
-    std::int64_t sink_number = 0;
-    Group* group = nullptr;
-    std::size_t place = 0;  // in its group
-
-    bool wants(const Event& event) const {
-        return event.is_delete ? !request.no_delete : !request.no_put;
-    }
-    bool wants_all() const { return !request.no_delete && !request.no_put; }
-};
 
 WatchHub::WatchHub(const MvccStore& store) : store_(store) {}
 WatchHub::~WatchHub() = default;
@@ -60,6 +31,8 @@ void WatchHub::remove(std::int64_t id) {
     auto it = watchers_.find(id);
     if (it == watchers_.end()) return;
     Watcher& w = *it->second;
+    if (scan_ && w.scan_place < scan_->watchers.size() && scan_->watchers[w.scan_place] == &w)
+        scan_->watchers[w.scan_place] = nullptr;
     be_synced(w);
     unindex(w);
     const auto entry = sinks_.find(w.sink);
@@ -85,7 +58,10 @@ void WatchHub::unindex(Watcher& w) {
     group.watchers[w.place] = nullptr;
     if (w.request.previous) --group.want_previous;
     if (--group.size > 0) return;
-    std::erase_if(missed_, [&](const Missed& m) { return m.group == &group; });
+    std::erase_if(kept_, [&](const Kept& kept) { return kept.audience.first == &group; });
+    if (scan_)
+        for (const unsigned kind : scan_->kinds)
+            scan_->missed.erase({&group, kind});
     std::erase(handing_, &group);
     if (w.interval.single)
         by_key_.erase(w.interval.begin);
@@ -99,11 +75,12 @@ void WatchHub::fall_behind(Watcher& w) {
 }
 
 void WatchHub::be_synced(Watcher& w) {
+    w.claim = nullptr;
     if (!std::exchange(w.is_behind, false)) return;
     const auto entry = behind_.find(w.sink_number);
     entry->second.erase(w.id);
     if (entry->second.empty()) behind_.erase(entry);
-    if (behind_.empty()) missed_.clear();
+    if (behind_.empty()) kept_.clear();
 }
 
 void WatchHub::offer(Group& group, const RevisionEventsPtr& owner, const Event& event) {
@@ -111,7 +88,7 @@ void WatchHub::offer(Group& group, const RevisionEventsPtr& owner, const Event& 
     if (batch.events.empty()) offered_.push_back(&group);
     batch.events.push_back({owner->revision, {owner, &event}});
     if (group.want_previous == 0 || event.replaced == 0 || !event.previous.empty()) return;
-    if (previous_bytes_ > max_previous_bytes) {
+    if (previous_bytes_ > max_revision_bytes) {
         batch.lacks_previous = true;
         return;
     }
@@ -178,13 +155,9 @@ void WatchHub::hand_out(std::size_t budget) {
 void WatchHub::notify(const std::vector<RevisionEventsPtr>& batch) {
     if (batch.empty() || watchers_.empty()) return;
     previous_bytes_ = 0;
-    for (const auto& owner : batch) {
-        for (const auto& event : owner->events) {
-            if (auto it = by_key_.find(event.key); it != by_key_.end())
-                offer(it->second, owner, event);
-            by_interval_.each_holding(event.key, [&](Group& group) { offer(group, owner, event); });
-        }
-    }
+    for (const auto& owner : batch)
+        for (const auto& event : owner->events)
+            each_group_of(event.key, [&](Group& group) { offer(group, owner, event); });
     for (Group* group : std::exchange(offered_, {})) {
         // Who is slower than the changes come gets them one batch after the other all the same.
         if (group->handing)
@@ -197,75 +170,7 @@ void WatchHub::notify(const std::vector<RevisionEventsPtr>& batch) {
         group->handed = 0;
     }
     hand_out(wants_pump ? slice : SIZE_MAX);
-    if (wants_pump && (!handing_.empty() || previous_bytes_ > max_previous_bytes)) wants_pump();
-}
-
-WatchHub::Missed WatchHub::read_history(const Watcher& w) {
-    ++history_reads_;
-    Missed out;
-    out.group = w.group;
-    out.from = w.next_revision;
-    out.previous = w.group->want_previous > 0;
-    MvccStore::HistoryRequest request;
-    request.from = w.next_revision;
-    request.to = store_.revision();
-    request.max_events = kCatchUpEvents;
-    request.with_previous = out.previous;
-    request.max_previous_bytes = max_previous_bytes;
-    request.want = [&w](std::string_view key) { return w.interval.contains(key); };
-    auto batch = std::make_shared<WatchBatch>();
-    auto revisions = store_.history(request, &out.next);
-    // The replaced records that others of its group want are too large.
-    if (out.next == out.from && !w.request.previous) {
-        out.previous = request.with_previous = false;
-        revisions = store_.history(request, &out.next);
-    }
-    std::size_t bytes = 0;
-    for (auto& revision : revisions) {
-        const auto owner = std::make_shared<const RevisionEvents>(std::move(revision));
-        for (const auto& event : owner->events) {
-            batch->events.push_back({owner->revision, {owner, &event}});
-            bytes += event.record.size() + event.previous.size();
-        }
-    }
-    out.is_large = bytes > kLargeMissedBytes || batch->events.size() > 2 * kCatchUpEvents;
-    batch->revision = out.next - 1;
-    out.batch = std::move(batch);
-    return out;
-}
-
-const WatchHub::Missed& WatchHub::missed_by(const Watcher& w) {
-    for (const Missed& m : missed_)
-        if (m.group == w.group && m.from == w.next_revision &&
-            (w.request.previous ? m.previous : m.next > m.from))
-            return m;
-    std::erase_if(missed_, [](const Missed& m) { return m.is_large; });
-    if (missed_.size() == kMissedKept) missed_.pop_front();
-    return missed_.emplace_back(read_history(w));
-}
-
-// True: there is more.
-bool WatchHub::catch_up(Watcher& w) {
-    const auto cancel = [&](std::int64_t first_revision) {
-        WatchSink* sink = w.sink;
-        const std::int64_t tag = w.request.tag;
-        remove(w.id);
-        sink->compacted(tag, first_revision);
-        return false;
-    };
-    if (w.next_revision < store_.compacted_revision()) return cancel(store_.compacted_revision());
-    if (w.next_revision > store_.revision()) {
-        be_synced(w);
-        return false;
-    }
-    const Missed& missed = missed_by(w);
-    if (missed.next == w.next_revision) return cancel(w.next_revision + 1);
-    const WatchBatchPtr batch = part_of(missed.batch, w);
-    w.next_revision = missed.next;
-    const bool more = missed.next <= store_.revision();
-    if (!more) be_synced(w);
-    if (batch) w.sink->deliver(w.request.tag, batch);
-    return more;
+    if (wants_pump && (!handing_.empty() || previous_bytes_ > max_revision_bytes)) wants_pump();
 }
 
 bool WatchHub::pump() {
@@ -273,26 +178,7 @@ bool WatchHub::pump() {
         hand_out(slice);
         return !handing_.empty() || !behind_.empty();
     }
-    const std::uint64_t reads = history_reads_ + kReadsAPump;
-    int deliveries = 0;
-    bool more = false;
-    // A sink each, beginning behind the one at which the last slice ended. Watchers leave the
-    // entries on the way, so the walk goes by numbers.
-    for (std::size_t left = behind_.size(); left > 0 && !behind_.empty(); --left) {
-        auto entry = behind_.upper_bound(pumped_);
-        if (entry == behind_.end()) entry = behind_.begin();
-        pumped_ = entry->first;
-        std::int64_t id = -1;
-        while ((entry = behind_.find(pumped_)) != behind_.end()) {
-            const auto next = entry->second.upper_bound(id);
-            if (next == entry->second.end() || !next->second->sink->ready()) break;
-            if (history_reads_ >= reads || deliveries++ >= kDeliveriesAPump) return true;
-            id = next->first;
-            more |= catch_up(*next->second);
-        }
-    }
-    if (!more) std::erase_if(missed_, [](const Missed& m) { return m.is_large; });
-    return more;
+    return catch_up();
 }
 
 bool WatchHub::watches(const schema::KeyInterval& keys) const {
@@ -305,9 +191,11 @@ void WatchHub::reset(std::int64_t previous_revision, const schema::KeyInterval& 
     for (auto& [id, w] : watchers_) {
         if (!w->interval.overlaps(keys)) continue;
         if (!w->is_behind) w->next_revision = std::max(w->next_revision, previous_revision + 1);
-        if (w->next_revision <= store_.revision()) fall_behind(*w);
+        if (w->is_behind || w->next_revision > store_.revision()) continue;
+        w->claim = owed_;
+        fall_behind(*w);
     }
-    missed_.clear();
+    if (wants_pump && !behind_.empty()) wants_pump();
 }
 
 std::size_t WatchHub::behind() const {

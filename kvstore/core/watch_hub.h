@@ -6,8 +6,8 @@
 // that was compacted meanwhile). So memory per watcher is bounded however slow it is. Source: etcd
 // v3 watch guarantees (ordered, unique, reliable, atomic, resumable, bookmarkable).
 //
-// Watchers of the same keys who miss the same share what is read for them: thousands that fell
-// behind together cost one read.
+// All watchers that are behind share one scan of the history, whatever their keys. A revision that
+// is too large to hold reaches the watchers that accept fragments as a RevisionReader.
 
 #include <array>
 #include <cstdint>
@@ -19,6 +19,7 @@
 #include <vector>
 
 #include "kvstore/core/interval_tree.h"
+#include "kvstore/core/revision_reader.h"
 #include "kvstore/mvcc/event.h"
 #include "kvstore/mvcc/schema.h"
 #include "kvstore/mvcc/store.h"
@@ -50,7 +51,10 @@ class WatchSink {
     virtual bool ready() const = 0;
     // `tag` is what the watcher's request carried. Must not add or remove watchers.
     virtual void deliver(std::int64_t tag, const WatchBatchPtr& batch) = 0;
-    // The watcher is gone: its next revision was compacted, or exceeds max_previous_bytes.
+    // Instead of deliver(), and only for a request with `fragment`. The sink reads the events
+    // itself, and is not ready until it has sent them. The hub counts them as delivered.
+    virtual void deliver_large(std::int64_t /*tag*/, const RevisionReader& /*events*/) {}
+    // The watcher is gone: its next revision was compacted, or exceeds max_revision_bytes.
     // `compacted` is the first revision from which it can be watched again.
     virtual void compacted(std::int64_t tag, std::int64_t compacted) = 0;
 };
@@ -62,6 +66,7 @@ class WatchHub {
         bool no_put = false;
         bool no_delete = false;
         bool previous = false;
+        bool fragment = false;  // it takes a revision in pieces
         // The first revision to deliver; 0: whatever comes after now.
         std::int64_t start_revision = 0;
         std::string key;
@@ -82,8 +87,11 @@ class WatchHub {
     std::function<void()> wants_pump;
     // So many are handed it while everything else waits.
     std::size_t slice = 1000;
-    // The most bytes of replaced records that are loaded for one notify() or one revision.
-    std::size_t max_previous_bytes = SIZE_MAX;
+    // The most bytes that are loaded for one notify(), or for one watcher's revision of several
+    // events.
+    std::size_t max_revision_bytes = SIZE_MAX;
+    // Instead of that, for the revision of a watcher without `previous`.
+    std::size_t max_plain_revision_bytes = SIZE_MAX;
     // Hands out all that notify() left.
     void settle() { hand_out(SIZE_MAX); }
     // Hands out what notify() left, and brings watchers that are behind further, in a slice that
@@ -94,7 +102,12 @@ class WatchHub {
     // everyone reads on from history.
     void reset(std::int64_t previous_revision) { reset(previous_revision, {.unbounded = true}); }
     // The same for those who watch some of these keys: notify() was not called with their changes.
+    // It is not their fault, so a compaction cancels them only once its scrub has begun.
     void reset(std::int64_t previous_revision, const schema::KeyInterval& keys);
+    // Whether one of those still reads the history, so that a scrub should wait.
+    bool is_owing() const { return owed_.use_count() > 1; }
+    // Once a scrub has begun all the same, they are no reason for the next one to wait.
+    void stop_owing() { owed_ = std::make_shared<std::monostate>(); }
 
     // Whether someone watches one of these keys.
     bool watches(const schema::KeyInterval& keys) const;
@@ -123,16 +136,26 @@ class WatchHub {
         std::int64_t number = 0;  // in the order of their coming
         std::size_t watchers = 0;
     };
-    // What was read from history for a group.
-    struct Missed {
-        const Group* group = nullptr;
+    // The watchers of a group that are read the same events: its second is a sum of these.
+    using Audience = std::pair<const Group*, unsigned>;
+    static constexpr unsigned kPrevious = 1;
+    static constexpr unsigned kFragment = 2;
+    static constexpr unsigned kNoPut = 4;
+    static constexpr unsigned kNoDelete = 8;
+    struct Missed;
+    struct Scan;
+    // What a scan has read, for those of its audience whose sinks were not ready then.
+    struct Kept {
+        Audience audience;
         std::int64_t from = 0;
-        std::int64_t next = 0;
-        bool previous = false;
-        bool is_large = false;
-        WatchBatchPtr batch;
+        std::shared_ptr<WatchBatch> batch;
     };
 
+    template <class F>
+    void each_group_of(std::string_view key, const F& f) {
+        if (const auto it = by_key_.find(key); it != by_key_.end()) f(it->second);
+        by_interval_.each_holding(key, f);
+    }
     static KeySpan span_of(const Watcher& watcher);
     void offer(Group& group, const RevisionEventsPtr& owner, const Event& event);
     // To at most `budget` watchers; what is left of that.
@@ -142,12 +165,22 @@ class WatchHub {
     static void tidy(Group& group);
     void fall_behind(Watcher& watcher);
     void be_synced(Watcher& watcher);
-    bool catch_up(Watcher& watcher);
     static WatchBatchPtr part_of(const WatchBatchPtr& batch, const Watcher& watcher);
-    const Missed& missed_by(const Watcher& watcher);
-    Missed read_history(const Watcher& watcher);
     void index(Watcher& watcher);
     void unindex(Watcher& watcher);
+
+    // watch_history.cc. One turn's work; true while it could go on at once.
+    bool catch_up();
+    // The first revision that it may still be handed.
+    std::int64_t oldest_for(const Watcher& watcher) const;
+    std::int64_t scan_oldest() const;
+    // False if no watcher is behind and ready.
+    bool begin_scan();
+    void read_on();
+    // The bytes that it has read for the change.
+    std::size_t gather(schema::RevisionKey at, const schema::Change& change);
+    void end_reading();
+    void hand_missed(Watcher& watcher);
 
     const MvccStore& store_;
     std::int64_t next_id_ = 0;
@@ -158,10 +191,12 @@ class WatchHub {
     std::int64_t next_sink_ = 0;
     // Those of each sink, by its number: addresses would make two runs differ.
     std::map<std::int64_t, std::map<std::int64_t, Watcher*>> behind_;
-    std::deque<Missed> missed_;  // newest last; empty when nobody is behind
+    std::unique_ptr<Scan> scan_;
+    std::uint64_t scans_ = 0;
+    HistoryClaim owed_ = std::make_shared<std::monostate>();
+    std::deque<Kept> kept_;  // newest last; empty when nobody is behind
     std::uint64_t history_reads_ = 0;
     std::size_t previous_bytes_ = 0;  // loaded during notify
-    std::int64_t pumped_ = -1;     // the sink at which pump() left off
     std::vector<Group*> offered_;  // during notify: those with events in their batch
     std::deque<Group*> handing_;   // in the order in which they began
 };

@@ -2,6 +2,7 @@
 
 #include "base/bytes.h"
 #include "base/crc32c.h"
+#include "kvstore/mvcc/files.h"
 
 namespace kvstore {
 namespace {
@@ -9,10 +10,6 @@ namespace {
 constexpr std::size_t kBlock = 32768;
 constexpr std::size_t kHeader = 7;  // u32 masked checksum, u16 length, u8 type
 enum : char { kFull = 1, kFirst = 2, kMiddle = 3, kLast = 4 };
-
-std::uint32_t masked(std::uint32_t crc) {
-    return ((crc >> 15U) | (crc << 17U)) + 0xa282ead8U;
-}
 
 // Reads records up to the first that is not whole.
 class Records {
@@ -31,7 +28,7 @@ class Records {
             const std::size_t end = at + kHeader + length;
             if (end > bytes_.size() || at % kBlock + kHeader + length > kBlock) return false;
             if (base::load_le<std::uint32_t>(&bytes_[at]) !=
-                masked(base::crc32c(bytes_.substr(at + 6, 1 + length))))
+                masked_checksum(base::crc32c(bytes_.substr(at + 6, 1 + length))))
                 return false;
             const bool begins = type == kFull || type == kFirst;
             if (begins == begun || (!begins && type != kMiddle && type != kLast)) return false;
@@ -51,6 +48,21 @@ class Records {
 };
 
 }  // namespace
+
+std::uint32_t masked_checksum(std::uint32_t crc) {
+    return ((crc >> 15U) | (crc << 17U)) + 0xa282ead8U;
+}
+
+base::Result<std::string> read_catalogue(Files& files, const std::string& directory) {
+    TRY(const std::string name, files.read(directory + "/CURRENT"));
+    return files.read(directory + "/" + name.substr(0, name.find('\n')));
+}
+
+base::Status write_catalogue(Files& files, const std::string& directory, std::string_view bytes) {
+    const std::string name = "MANIFEST-000001";
+    TRY_VOID(files.write_atomic(directory + "/" + name, bytes));
+    return files.write_atomic(directory + "/CURRENT", name + "\n");
+}
 
 std::size_t intact_catalogue(std::string_view bytes) {
     Records records(bytes);

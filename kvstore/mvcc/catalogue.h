@@ -1,14 +1,28 @@
 #pragma once
-// What a crash left of LevelDB's catalogue of tables (MANIFEST). Pure. Format: LevelDB's
-// doc/log_format.md.
+// LevelDB's catalogue of tables (MANIFEST), and what a crash left of it. Any thread. Format:
+// LevelDB's doc/log_format.md.
 
 #include <cstddef>
+#include <cstdint>
+#include <string>
 #include <string_view>
 
+#include "base/result.h"
+
 namespace kvstore {
+
+class Files;
+
+// A CRC-32C as LevelDB stores it.
+std::uint32_t masked_checksum(std::uint32_t crc);
 
 // How many bytes of it count. It is synced at each change, so only its last record can be torn: a
 // bad record with a good one behind it is damage, and left for LevelDB to find.
 std::size_t intact_catalogue(std::string_view bytes);
+
+// The one in use in a LevelDB's directory.
+base::Result<std::string> read_catalogue(Files& files, const std::string& directory);
+// Puts one in use in a directory that has only its tables. Durable.
+base::Status write_catalogue(Files& files, const std::string& directory, std::string_view bytes);
 
 }  // namespace kvstore

@@ -11,20 +11,18 @@ class Database::LevelCursor final : public Cursor {
   public:
     // `long_walk`: it must not push the working set out of the cache.
     LevelCursor(const Database& owner, Snapshot snapshot, bool long_walk)
-        : owner_(owner), snapshot_(std::move(snapshot)) {
+        : owner_(owner), snapshot_(std::move(snapshot)), long_walk_(long_walk) {
         leveldb::ReadOptions options = read_options();
         options.snapshot = snapshot_.get();
         options.fill_cache = !long_walk;
         it_.reset(owner.level_->db().NewIterator(options));
     }
     void seek(std::string_view key) override {
-        it_->Seek(slice(key));
-        check();
+        step(key, [this] { it_->Seek(from_); });
     }
     bool valid() const override { return it_->Valid(); }
     void next() override {
-        it_->Next();
-        check();
+        step(key(), [this] { it_->Next(); });
     }
     std::string_view key() const override { return view(it_->key()); }
     std::string_view value() const override { return view(it_->value()); }
@@ -32,19 +30,30 @@ class Database::LevelCursor final : public Cursor {
         return owner_.get(key, snapshot_.get());
     }
     std::unique_ptr<Cursor> twin() const override {
-        return std::make_unique<LevelCursor>(owner_, snapshot_, false);
+        return std::make_unique<LevelCursor>(owner_, snapshot_, long_walk_);
     }
     const Snapshot& snapshot() const { return snapshot_; }
 
   private:
-    // LevelDB's iterators step over a block that cannot be read: it must not look like nothing.
-    void check() const {
+    // A seek among all levels takes a few hundred.
+    static constexpr std::uint64_t kSlowComparisons = 2000;
+
+    template <class Move>
+    void step(std::string_view from, const Move& move) {
+        from_ = from;
+        const std::uint64_t before = KeyOrder::comparisons;
+        move();
+        // LevelDB's iterators step over a block that cannot be read: it must not look like nothing.
         if (const auto status = it_->status(); !status.ok()) owner_.fail(to_error(status, "read"));
+        if (const std::uint64_t cost = KeyOrder::comparisons - before; cost >= kSlowComparisons)
+            owner_.note_slow_step(from_, valid() ? std::optional(key()) : std::nullopt, cost);
     }
 
     const Database& owner_;
     const Snapshot snapshot_;
+    const bool long_walk_;
     std::unique_ptr<leveldb::Iterator> it_;
+    std::string from_;  // where the last step began
 };
 
 // The batch laid over LevelDB: where both have a key the batch's is the newer one.

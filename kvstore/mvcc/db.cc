@@ -101,7 +101,7 @@ std::optional<std::string> Database::get_uncommitted(std::string_view key) const
 
 bool Database::is_known_vacant(std::string_view first, std::string_view last) {
     using Clock = std::chrono::steady_clock;
-    if (Clock::now() < probes_from_) return false;
+    if (Clock::now() < probes_from_ || may_be_slow(first)) return false;
     const auto before = base::thread_cpu_time();
     LevelCursor cursor(*this, snapshot(), false);
     cursor.seek(first);
@@ -115,8 +115,12 @@ bool Database::is_known_vacant(std::string_view first, std::string_view last) {
 
 Database::Snapshot Database::snapshot() const {
     if (pinned_) return pinned_;
-    return {level_->db().GetSnapshot(), [level = level_](const leveldb::Snapshot* snapshot) {
-                level->db().ReleaseSnapshot(snapshot);
+    const std::uint64_t writes = level_->writes;
+    ++(*level_->snapshots.lock())[writes];
+    return {level_->db().GetSnapshot(), [level = level_, writes](const leveldb::Snapshot* taken) {
+                level->db().ReleaseSnapshot(taken);
+                const auto all = level->snapshots.lock();
+                if (--(*all)[writes] == 0) all->erase(writes);
             }};
 }
 
@@ -139,6 +143,7 @@ void Database::put(std::string_view key, std::string_view value) {
 }
 
 void Database::erase(std::string_view key) {
+    sample_erasure(key);
     if (in_slices_)
         out_->Delete(slice(key));
     else
@@ -263,6 +268,10 @@ std::unique_ptr<Cursor> Database::cursor() const {
 
 std::unique_ptr<Cursor> Database::snapshot_cursor() const {
     return std::make_unique<LevelCursor>(*this, snapshot(), true);
+}
+
+const std::string& Database::directory() const {
+    return level_->options.directory;
 }
 
 std::uint64_t Database::memtable_bytes() const {

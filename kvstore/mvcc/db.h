@@ -10,8 +10,10 @@
 #include <functional>
 #include <memory>
 #include <optional>
+#include <random>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "base/result.h"
 #include "kvstore/mvcc/pacer.h"
@@ -95,6 +97,17 @@ class Database {
     // any thread. ResourceExhausted: there is no room for that; nothing is lost.
     base::Status sync();
 
+    // What a crash would leave now, with tables that stay however this goes on.
+    struct Checkpoint {
+        std::string directory;
+        std::string applied{};  // its record schema::kMetaApplied
+        std::string catalogue{};
+        std::vector<std::string> tables{};  // names in `directory`
+    };
+    // Links the tables into `directory`, which is new and on the same disk. The caller removes it,
+    // also after an error. Blocks; any thread, one call at a time.
+    base::Result<Checkpoint> checkpoint(const std::string& directory) const;
+
     // Runs once neither this nor a fork or cursor's owner holds LevelDB open any more, on whichever
     // thread lets go of it last.
     void when_closed(std::function<void()> f) const;
@@ -131,6 +144,14 @@ class Database {
     base::Result<std::optional<std::string>> defragment(const std::string& begin,
                                                         std::size_t bytes) const;
 
+    // Whether a cursor at `key` may step over so many erased records that the loop cannot wait.
+    bool may_be_slow(std::string_view key) const;
+    // Whether merge_erased() has anything to look at. Not during one.
+    bool has_erased() const;
+    // Merges away one span of erased records, if one is worth its cost. True if the next call
+    // can go on at once. Blocks for seconds; one other thread, while the loop goes on.
+    bool merge_erased() const;
+
     // What must be free on the disk for LevelDB to go on merging its tables: the copy is there
     // before the original goes.
     std::uint64_t room_to_merge() const;
@@ -139,6 +160,7 @@ class Database {
     // What waits for a full disk waits no more, on whichever thread, and this is only to be closed.
     void lose_patience() const;
 
+    const std::string& directory() const;
     // Bytes in the memtables.
     std::uint64_t memtable_bytes() const;
     // Bytes on disk, about.
@@ -162,12 +184,18 @@ class Database {
     std::optional<std::string> get(std::string_view key, const leveldb::Snapshot* snapshot) const;
     Batch& batch();
     void write_out();
+    // Erasures, and the cost of a cursor's step to `to`, tell what is worth merging.
+    void sample_erasure(std::string_view key);
+    void note_slow_step(std::string_view from, std::optional<std::string_view> to,
+                        std::uint64_t comparisons) const;
+    void plan_merges() const;
 
     std::shared_ptr<Level> level_;  // shared by all fronts
     Snapshot pinned_;               // what reads see; null: everything
     std::unique_ptr<Batch> batch_;  // null until something is written
     std::unique_ptr<RecentReads> recent_;  // not used while pinned_
     bool in_slices_ = false;
+    std::minstd_rand sampler_;
     std::chrono::steady_clock::time_point probes_from_;  // for is_known_vacant()
     Pacer pacer_;
     std::size_t unpaced_bytes_ = 0;             // written since it was last asked

@@ -8,6 +8,8 @@
 #include <filesystem>
 
 #include "base/file.h"
+#include "kvstore/mvcc/level.h"
+#include "kvstore/mvcc/system_env.h"
 
 namespace kvstore {
 namespace {
@@ -25,10 +27,34 @@ void close_to_others(const fs::path& path, std::error_code& ec) {
         fs::permissions(path, kOthers, fs::perm_options::remove, ec);
 }
 
+base::Result<std::vector<std::string>> names_in(const std::string& path, bool of_directories) {
+    std::error_code ec;
+    std::vector<std::string> out;
+    for (fs::directory_iterator it(path, ec), end; !ec && it != end; it.increment(ec))
+        if (std::error_code gone; it->is_directory(gone) == of_directories)
+            out.push_back(it->path().filename().string());
+    if (ec) return status_of(ec, "list " + path).error();
+    std::sort(out.begin(), out.end());
+    return out;
+}
+
 class SystemFiles final : public Files {
   public:
     base::Result<std::string> read(const std::string& path) override {
         return base::read_file(path);
+    }
+    base::Status read_into(const std::string& path, std::string* out) override {
+        std::error_code ec;
+        const std::uintmax_t bytes = fs::file_size(path, ec);
+        if (ec) return status_of(ec, "read " + path);
+        leveldb::SequentialFile* opened = nullptr;
+        auto status = system_env().NewSequentialFile(path, &opened);
+        const std::unique_ptr<leveldb::SequentialFile> file(opened);
+        out->resize(bytes);
+        leveldb::Slice got;
+        if (status.ok()) status = file->Read(bytes, &got, out->data());
+        out->resize(got.size());
+        return status.ok() ? base::Status() : to_error(status, "read");
     }
     base::Status write_atomic(const std::string& path, std::string_view content) override {
         return base::write_file_atomic(path, content, 0600);
@@ -44,13 +70,14 @@ class SystemFiles final : public Files {
         return {};
     }
     base::Result<std::vector<std::string>> directories_in(const std::string& path) override {
-        std::error_code ec;
-        std::vector<std::string> out;
-        for (const auto& entry : fs::directory_iterator(path, ec))
-            if (entry.is_directory()) out.push_back(entry.path().filename().string());
-        if (ec) return status_of(ec, "list " + path).error();
-        std::sort(out.begin(), out.end());
-        return out;
+        return names_in(path, /*of_directories=*/true);
+    }
+    base::Result<std::vector<std::string>> files_in(const std::string& path) override {
+        return names_in(path, /*of_directories=*/false);
+    }
+    base::Status link(const std::string& from, const std::string& to) override {
+        if (::link(from.c_str(), to.c_str()) == 0) return {};
+        return base::errno_error(errno, "link " + from + " to " + to);
     }
     base::Status remove_all(const std::string& path) override {
         std::error_code ec;

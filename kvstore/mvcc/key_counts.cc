@@ -15,6 +15,42 @@ namespace {
 
 // Clients that page at different revisions then each keep one.
 constexpr std::size_t kTalliesPerEnd = 4;
+// Of the marks of one tally.
+constexpr std::size_t kMaxMarkBytes = KeyCounts::kMaxBytes / 4;
+
+struct Mark {
+    std::string key;
+    std::int64_t keys_before = 0;
+};
+
+// Takes ascending marks, and keeps them far enough apart to fit into kMaxMarkBytes.
+struct Marks {
+    void add(Mark mark) {
+        // Deletions must not leave the marks denser than this.
+        if (!all.empty() && mark.keys_before - all.back().keys_before <= keys_per_mark / 2) return;
+        bytes += sizeof(Mark) + mark.key.size();
+        all.push_back(std::move(mark));
+        if (bytes <= kMaxMarkBytes || all.size() == 1) return;
+        keys_per_mark *= 2;
+        bytes = 0;
+        for (Mark& one : std::exchange(all, {}))
+            add(std::move(one));
+    }
+
+    std::int64_t keys_per_mark = KeyCounts::kKeysPerMark;
+    std::vector<Mark> all{};
+    std::size_t bytes = 0;
+};
+
+// The shortest start of `key` that follows `before`.
+std::string separator(std::string_view before, std::string_view key) {
+    return std::string(key.substr(0, std::ranges::mismatch(before, key).in2 - key.begin() + 1));
+}
+
+// Inside a command, the newest revision has changes but is not recorded yet.
+bool is_in_command(const Database& db, std::int64_t recorded) {
+    return db.get_uncommitted(schema::revision_key(recorded + 1)).has_value();
+}
 
 }  // namespace
 
@@ -25,7 +61,8 @@ class KeyCounts::Counter {
         : db_(db),
           interval_(interval),
           history_(MvccStore::history_span(db)),
-          revision_(revision > 0 ? revision : history_.revision) {}
+          newest_(history_.revision + (is_in_command(db, history_.revision) ? 1 : 0)),
+          revision_(revision > 0 ? revision : newest_) {}
 
     std::int64_t visited() const { return visited_; }
 
@@ -45,19 +82,29 @@ class KeyCounts::Counter {
 
     // A result of nearest(), as of this count's revision. Nullopt if that costs more than it can
     // save.
-    std::optional<Tally> corrected(const Tally& from) {
+    std::optional<Tally> corrected(const Tally& from) { return corrected(from, revision_); }
+
+    // Null if `tally` is null, or of a revision that has not ended and too costly to take back.
+    std::shared_ptr<const Tally> lasting(std::shared_ptr<const Tally> tally) {
+        if (!tally || tally->revision <= history_.revision) return tally;
+        if (first_mark(*tally) == tally->marks->size()) return nullptr;
+        auto before = corrected(*tally, history_.revision);
+        return before ? std::make_shared<const Tally>(std::move(*before)) : nullptr;
+    }
+
+    std::optional<Tally> corrected(const Tally& from, std::int64_t revision) {
         const std::vector<std::string>& marks = *from.marks;
-        const std::size_t first = first_mark(from);
+        const std::int64_t saved = visited_ + from.keys_from[first_mark(from)];
         Tally out = from;
-        out.revision = revision_;
-        if (from.revision == revision_) return out;
-        const auto [older, newer] = std::minmax(from.revision, revision_);
+        out.revision = revision;
+        if (from.revision == revision) return out;
+        const auto [older, newer] = std::minmax(from.revision, revision);
         std::vector<std::int64_t> created(marks.size());  // between a mark and the next
         const auto log = db_.cursor();
         for (log->seek(schema::revision_key(older + 1)); log->valid(); log->next()) {
             const auto at = schema::parse_revision_key(log->key());
             if (!at || at->revision > newer) break;
-            if (++visited_ > from.keys_from[first]) return std::nullopt;
+            if (++visited_ > saved) return std::nullopt;
             const auto change = schema::parse_change(log->value());
             CHECK(change.has_value(), "the change at revision {} cannot be read", at->revision);
             const int growth = (change->is_delete ? 0 : 1) - (change->replaced != 0 ? 1 : 0);
@@ -68,7 +115,7 @@ class KeyCounts::Counter {
         std::int64_t sum = 0;
         for (std::size_t i = marks.size(); i-- > 0;) {
             sum += created[i];
-            out.keys_from[i] += revision_ == newer ? sum : -sum;
+            out.keys_from[i] += revision == newer ? sum : -sum;
         }
         return out;
     }
@@ -81,8 +128,9 @@ class KeyCounts::Counter {
             const std::size_t first = first_mark(*known);
             head = {.begin = interval_.begin, .end = (*known->marks)[first]};
             rest = known->keys_from[first];
+            new_marks_.keys_per_mark = known->keys_per_mark;
         }
-        if (revision_ < history_.revision) {
+        if (revision_ < newest_) {
             RecordCursor records(db_, head, revision_);
             return rest + visit(records);
         }
@@ -95,25 +143,26 @@ class KeyCounts::Counter {
     std::shared_ptr<const Tally> improved(std::optional<Tally> known, std::int64_t keys) {
         // Fewer new marks than these do not repay copying the others.
         constexpr std::size_t kFewMarks = 3;
-        if (new_marks_.size() < kFewMarks)
-            return known && visited_ > 2 * kKeysPerMark
+        if (new_marks_.all.size() < kFewMarks)
+            return known && visited_ > 2 * known->keys_per_mark
                        ? std::make_shared<const Tally>(std::move(*known))
                        : nullptr;
-        Tally out{.revision = revision_};
-        std::vector<std::string> marks;
-        const auto add = [&](std::string mark, std::int64_t keys_from) {
-            // Deletions must not leave the marks denser than this.
-            if (!marks.empty() && out.keys_from.back() - keys_from < kKeysPerMark / 2) return;
-            marks.push_back(std::move(mark));
-            out.keys_from.push_back(keys_from);
+        Marks joined{new_marks_.keys_per_mark};
+        const auto add_known = [&](std::size_t begin, std::size_t end) {
+            for (std::size_t i = begin; i < end; ++i)
+                joined.add({(*known->marks)[i], keys - known->keys_from[i]});
         };
         const std::size_t first = known ? first_mark(*known) : 0;
-        for (std::size_t i = 0; i < first; ++i)
-            add((*known->marks)[i], known->keys_from[i]);
-        for (std::string& mark : new_marks_)
-            add(std::move(mark), std::exchange(keys, keys - kKeysPerMark));
-        for (std::size_t i = first; known && i < known->marks->size(); ++i)
-            add((*known->marks)[i], known->keys_from[i]);
+        add_known(0, first);
+        for (Mark& mark : new_marks_.all)
+            joined.add(std::move(mark));
+        add_known(first, known ? known->marks->size() : 0);
+        Tally out{.revision = revision_, .keys_per_mark = joined.keys_per_mark};
+        std::vector<std::string> marks;
+        for (Mark& mark : joined.all) {
+            marks.push_back(std::move(mark.key));
+            out.keys_from.push_back(keys - mark.keys_before);
+        }
         out.mark_bytes = base::heap_bytes(marks);
         out.marks = std::make_shared<const std::vector<std::string>>(std::move(marks));
         return std::make_shared<const Tally>(std::move(out));
@@ -130,9 +179,12 @@ class KeyCounts::Counter {
     template <class Keys>
     std::int64_t visit(Keys& at) {
         std::int64_t keys = 0;
+        std::string before;
         for (; at.valid(); at.next(), ++keys) {
-            if (keys % kKeysPerMark != 0 || new_mark_bytes_ > kMaxBytes) continue;
-            new_mark_bytes_ += new_marks_.emplace_back(at.key()).size();
+            const std::int64_t step = new_marks_.keys_per_mark;
+            if (keys % step == step - 1) before = at.key();
+            if (keys % step == 0)
+                new_marks_.add({keys == 0 ? interval_.begin : separator(before, at.key()), keys});
         }
         visited_ += keys;
         return keys;
@@ -141,11 +193,10 @@ class KeyCounts::Counter {
     const Database& db_;
     const schema::KeyInterval& interval_;
     const MvccStore::HistorySpan history_;
+    const std::int64_t newest_;
     const std::int64_t revision_;
     std::int64_t visited_ = 0;
-    std::vector<std::string>
-        new_marks_;  // the first visited key, and each kKeysPerMark-th after it
-    std::size_t new_mark_bytes_ = 0;
+    Marks new_marks_;  // among the visited keys
 };
 
 KeyCounts::Count KeyCounts::count(const Database& db, const schema::KeyInterval& interval,
@@ -154,13 +205,11 @@ KeyCounts::Count KeyCounts::count(const Database& db, const schema::KeyInterval&
     if (interval.empty()) return {};
     Counter counter(db, interval, revision);
     std::optional<Tally> known;
-    // Inside a command, the newest revision is incomplete.
-    const bool may_share = !db.has_uncommitted() && !db.writes_in_slices();
+    CHECK(!db.writes_in_slices());
     const std::string end = interval.unbounded ? "" : interval.end;
-    if (const auto tally = may_share ? counter.nearest(find(end)) : nullptr)
-        known = counter.corrected(*tally);
+    if (const auto tally = counter.nearest(find(end))) known = counter.corrected(*tally);
     const std::int64_t keys = counter.count(known);
-    if (auto better = may_share ? counter.improved(std::move(known), keys) : nullptr)
+    if (auto better = counter.lasting(counter.improved(std::move(known), keys)))
         keep(end, std::move(better));
     return {keys, counter.visited()};
 }

@@ -5,7 +5,8 @@
 // A count that visits many keys leaves a tally: every 128th key as a mark, and the number of keys
 // from each mark to the interval's end. A later count with the same end visits keys only up to the
 // next mark, and corrects that mark's number by the changes between the two revisions, which the
-// history has. So counts are exact, writes cost nothing, and nothing is stored on disk.
+// history has. So counts are exact, writes cost nothing, and nothing is stored on disk. A tally
+// that would outgrow its share of kMaxBytes keeps every second mark.
 //
 // One for each database, shared by its forks. Any thread.
 
@@ -31,7 +32,7 @@ class KeyCounts {
     };
 
     // `interval` is not a single key. `revision` can be read in `db`; 0 is the newest. `db` must
-    // not change during the call, and may have uncommitted writes, which then get no shortcut.
+    // not change during the call, and may be in the middle of a command.
     Count count(const Database& db, const schema::KeyInterval& interval, std::int64_t revision);
 
     static constexpr std::int64_t kKeysPerMark = 128;
@@ -44,6 +45,7 @@ class KeyCounts {
         std::shared_ptr<const std::vector<std::string>> marks;
         std::vector<std::int64_t> keys_from;  // one for each mark
         std::size_t mark_bytes = 0;
+        std::int64_t keys_per_mark = kKeysPerMark;
     };
     // Of one end, and of different revisions. The newest addition is last.
     using Tallies = std::vector<std::shared_ptr<const Tally>>;

@@ -16,8 +16,13 @@ namespace kvstore {
 
 class KeyOrder final : public leveldb::Comparator {
   public:
+    // How often the calling thread has compared two keys. LevelDB does so for each entry that it
+    // steps over, deleted ones included, so this measures the work of a call.
+    static inline thread_local std::uint64_t comparisons = 0;
+
     int Compare(const leveldb::Slice& a, const leveldb::Slice& b) const override {
         constexpr std::size_t kInlineBytes = 24;
+        ++comparisons;
         const std::size_t common = std::min(a.size(), b.size());
         if (common < kWordBytes) return a.compare(b);
         for (std::size_t next = 0; next < std::min(common, kInlineBytes); next += kWordBytes) {

@@ -8,6 +8,7 @@
 #include <string>
 #include <string_view>
 
+#include "base/cgroup.h"
 #include "base/file.h"
 #include "kvstore/mvcc/files.h"
 #include "kvstore/mvcc/schema.h"
@@ -31,7 +32,12 @@ bool take_number(std::string_view* text, std::uint64_t* out) {
 // block. Larger blocks make each uncached read slower.
 constexpr std::size_t kBlockBytes = 12 << 10;
 
-constexpr std::size_t kOpenFiles = 256;
+// An open table holds its index and its filter, about 400 kB, and a read of a closed one loads both.
+std::size_t max_open_tables() {
+    static const std::size_t kByMemory =
+        std::clamp<std::size_t>(base::available_memory_bytes() >> 23U, 256, 2048);
+    return std::min(kByMemory, base::max_open_files() / 4);
+}
 
 // Of a level that are merged with one table of the level above, at the most; nearly always fewer.
 constexpr std::uint64_t kMergedTables = 12;
@@ -78,13 +84,13 @@ leveldb::Options Database::Level::table_options() {
     return o;
 }
 
-base::Status Database::Level::open() {
+base::Status Database::Level::open_parked() {
     leveldb::Options o = table_options();
     o.create_if_missing = true;
     o.paranoid_checks = true;
     o.write_buffer_size = options.write_buffer_bytes;
     o.block_cache = cache_.get();
-    o.max_open_files = static_cast<int>(std::min(kOpenFiles, base::max_open_files() / 4));
+    o.max_open_files = static_cast<int>(max_open_tables());
     if (!is_simulated()) env_.park();
     leveldb::DB* db = nullptr;
     auto status = leveldb::DB::Open(o, options.directory, &db);
@@ -96,6 +102,11 @@ base::Status Database::Level::open() {
     std::string applied;
     const auto found = db_->Get(read_options(), slice(schema::kMetaApplied), &applied);
     if (!found.ok() && !found.IsNotFound()) return to_error(found, "open " + options.directory);
+    return {};
+}
+
+base::Status Database::Level::open() {
+    TRY_VOID(open_parked());
     env_.be_patient(options.make_room);
     // Simulated, it merges whenever it is asked.
     if (!is_simulated())
@@ -196,6 +207,34 @@ base::Status Database::Level::write_memtable() {
         if (!status.ok()) return to_error(status, "sync " + options.directory);
     }
     return {};
+}
+
+std::uint64_t Database::Level::size_of(std::string_view first, std::string_view last) const {
+    const leveldb::Range range(slice(first), slice(last));
+    std::uint64_t size = 0;
+    db_->GetApproximateSizes(&range, 1, &size);
+    return size;
+}
+
+base::Status Database::Level::merge(std::string_view first, std::string_view last) {
+    before_waiting();
+    const TablesEnv::Unheld unheld(env_);
+    leveldb::WriteBatch batch;
+    if (is_young()) {
+        // LevelDB rewrites the last level only to merge something into it. These deletions span
+        // all keys, and neither key exists.
+        TRY_VOID(write_memtable());
+        batch.Delete(slice(first = ""));
+        batch.Delete(slice(last = kAfterAllKeys));
+        (void)db_->Write(leveldb::WriteOptions(), &batch);
+        batch.Clear();
+    }
+    const leveldb::Slice from = slice(first);
+    const leveldb::Slice to = slice(last);
+    db_->CompactRange(&from, &to);
+    // LevelDB answers every write with what went wrong in the background.
+    const auto status = db_->Write(leveldb::WriteOptions(), &batch);
+    return status.ok() ? base::Status() : to_error(status, "rewrite tables");
 }
 
 }  // namespace kvstore

@@ -9,10 +9,14 @@
 #include <array>
 #include <atomic>
 #include <functional>
+#include <deque>
+#include <map>
 #include <memory>
 #include <string_view>
 
+#include "base/guarded.h"
 #include "kvstore/mvcc/db.h"
+#include "kvstore/mvcc/erased_spans.h"
 #include "kvstore/mvcc/key_counts.h"
 #include "kvstore/mvcc/key_order.h"
 #include "kvstore/mvcc/tables_env.h"
@@ -37,6 +41,8 @@ class Database::Level {
     Level& operator=(const Level&) = delete;
 
     base::Status open();
+    // It merges nothing until it is being closed, and does not wait for space.
+    base::Status open_parked();
     // Then LevelDB has no thread, and does its work in before_waiting().
     bool is_simulated() const { return options.run_scheduled != nullptr; }
     // Makes a table of it, and waits for that.
@@ -65,11 +71,30 @@ class Database::Level {
     }
     // Of the memtables.
     std::uint64_t memory() const;
+    // Of the tables that hold the keys from `first` to `last`, about.
+    std::uint64_t size_of(std::string_view first, std::string_view last) const;
+    // Whether the disk has room for a merge.
+    bool may_merge() const { return !env_.lacks_room() && room() >= merge_bytes(); }
+    // Merges the tables of all levels that hold keys from `first` to `last`, and waits for that.
+    // It drops what is erased, unless an older snapshot can read it. All tables if is_young().
+    base::Status merge(std::string_view first, std::string_view last);
+    // Its last level may still have a table that is a memtable as it was written out.
+    bool is_young() const { return size() < 2 * options.write_buffer_bytes; }
+    // Of the tables and the memtables.
+    std::uint64_t size() const { return size_of("", kAfterAllKeys) + memory(); }
+
+    static constexpr std::string_view kAfterAllKeys = "\xFF\xFF\xFF\xFF";
 
     const Options options;
     std::atomic<std::uint64_t> writes = 0;
     std::function<void()> when_closed;
     KeyCounts key_counts;
+    base::Guarded<ErasedSpans> erased;
+    // How many snapshots there are, by `writes` when they were taken.
+    base::Guarded<std::map<std::uint64_t, int>> snapshots;
+    // What merge_erased() has decided on, and `writes` at that time. Its thread only.
+    std::deque<ErasedSpans::Span> planned;
+    std::uint64_t planned_at = 0;
 
   private:
     // Some level has more than it should, so that LevelDB would merge it, and there is room for

@@ -1,5 +1,7 @@
 #include "kvstore/mvcc/range_reader.h"
 
+#include <utility>
+
 #include "base/bytes.h"
 #include "base/check.h"
 #include "kvstore/mvcc/key_counts.h"
@@ -28,27 +30,29 @@ void append_kv(std::string* out, std::string_view record, bool keys_only) {
     out->append(record);
 }
 
-RangeReader::RangeReader(std::shared_ptr<const Database> db, Options options)
-    : db_(std::move(db)), options_(std::move(options)) {
-    // With nothing in the batch, a cursor is LevelDB's own, which reads a snapshot.
-    CHECK(!db_->has_uncommitted());
-    // The rest is counted with cursors that are made later, and must see this moment too.
-    if (options_.count_only || options_.limit > 0) pinned_ = db_->fork();
+RangeReader::RangeReader(const std::shared_ptr<const Database>& db, Options options)
+    : pinned_(db->fork()), options_(std::move(options)) {
+    CHECK(!db->has_uncommitted());
+}
+
+void RangeReader::seek() {
     const bool newest = options_.revision == 0;
     if (newest && (options_.count_only || options_.keys_only)) {
-        keys_ = std::make_unique<KeyCursor>(*db_, options_.interval);
+        keys_ = std::make_unique<KeyCursor>(*pinned_, options_.interval);
         keys_->seek_to_first();
     } else {
         records_ = std::make_unique<RecordCursor>(
-            *db_, options_.interval, newest ? RecordCursor::kNewest : options_.revision);
+            *pinned_, options_.interval, newest ? RecordCursor::kNewest : options_.revision);
     }
 }
 
 bool RangeReader::step(std::int64_t records) {
+    if (!std::exchange(has_sought_, true)) seek();
+    step_bytes_ = 0;
     const auto valid = [this] {
         return !is_over_budget() && (keys_ ? keys_->valid() : records_ && records_->valid());
     };
-    for (; records > 0 && valid(); --records, keys_ ? keys_->next() : records_->next()) {
+    for (; records > 0 && step_bytes_ < kStepBytes && valid(); --records, keys_ ? keys_->next() : records_->next()) {
         const bool is_kept =
             !options_.count_only && (options_.limit <= 0 || count_ < options_.limit);
         if (!is_kept && count_ >= KeyCounts::kKeysPerMark) return count_rest(), false;
@@ -77,6 +81,7 @@ void RangeReader::count_rest() {
 void RangeReader::keep(std::string_view record) {
     const auto view = options_.keys_only ? RecordView::parse(record) : std::nullopt;
     const std::size_t size = record.size() - (view ? view->value.size() : 0) + 16;
+    step_bytes_ += size;
     const auto held = [&] { return pieces_.empty() ? 0 : pieces_.back().capacity(); };
     std::size_t before = held();
     if (pieces_.empty() || pieces_.back().size() + size > kPieceBytes) {

@@ -29,9 +29,10 @@ class RangeReader {
         std::shared_ptr<ResponseBudget> budget;
     };
     // The batch in front of the database must be empty (CHECK).
-    RangeReader(std::shared_ptr<const Database> db, Options options);
+    RangeReader(const std::shared_ptr<const Database>& db, Options options);
 
-    // Goes on over at most `records` records; false once it is through. After the first
+    // Goes on over at most `records` records, or until it has kept kStepBytes; false once it is
+    // through. Only this reads the database. After the first
     // KeyCounts::kKeysPerMark records, one step counts all that are not kept, which may take long.
     bool step(std::int64_t records);
 
@@ -48,18 +49,21 @@ class RangeReader {
     bool is_over_budget() const;
 
     static constexpr std::size_t kPieceBytes = 64 << 10;
+    static constexpr std::size_t kStepBytes = 1 << 20;
 
   private:
+    void seek();
     void keep(std::string_view record);
     void count_rest();
 
-    std::shared_ptr<const Database> db_;
-    std::unique_ptr<const Database> pinned_;  // null where all records are kept
+    std::unique_ptr<const Database> pinned_;
     Options options_;
     std::unique_ptr<RecordCursor> records_;  // or, where keys are enough:
     std::unique_ptr<KeyCursor> keys_;
     std::vector<std::string> pieces_;
     std::int64_t count_ = 0;
+    std::size_t step_bytes_ = 0;
+    bool has_sought_ = false;
 };
 
 }  // namespace kvstore

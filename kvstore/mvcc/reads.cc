@@ -2,7 +2,6 @@
 
 #include <algorithm>
 
-#include "base/planted.h"
 #include "kvstore/errors.h"
 #include "kvstore/mvcc/key_counts.h"
 #include "kvstore/mvcc/record.h"
@@ -333,62 +332,32 @@ MvccStore::Plan MvccStore::plan(const pb::TxnRequest& request, base::Status* put
     return out;
 }
 
-std::vector<RevisionEvents> MvccStore::history(const HistoryRequest& request,
-                                               std::int64_t* next) const {
-    std::vector<RevisionEvents> out;
-    std::size_t events = 0;
-    std::size_t bytes = 0;
-    std::size_t changes = 0;
-    std::size_t previous_bytes = 0;  // in this revision
-    std::int64_t revision = 0;  // of the change before
-    auto cursor = db_->cursor();
-    cursor->seek(schema::revision_key(request.from));
-    for (; cursor->valid(); cursor->next()) {
+void MvccStore::visit_changes(
+    schema::RevisionKey from,
+    const std::function<bool(schema::RevisionKey, const schema::Change&)>& f) const {
+    const auto cursor = db_->cursor();
+    for (cursor->seek(schema::revision_key(from.revision, from.sub)); cursor->valid();
+         cursor->next()) {
         const auto at = schema::parse_revision_key(cursor->key());
-        if (!at || at->revision > request.to) break;
-        const bool new_revision = revision != at->revision;
-        if (new_revision && (events >= request.max_events || bytes >= request.max_bytes ||
-                             changes >= request.max_changes)) {
-            *next = at->revision;
-            return out;
-        }
-        if (!new_revision && base::planted(base::PlantedBug::kRevisionSplit)) {
-            *next = at->revision + 1;
-            return out;
-        }
-        if (new_revision) previous_bytes = 0;
-        revision = at->revision;
-        ++changes;
+        if (!at) return;
         const auto change = schema::parse_change(cursor->value());
         CHECK(change.has_value(), "what happened at revision {} cannot be read", at->revision);
-        if (request.want && !request.want(change->key)) continue;
-        Event event;
-        event.key = change->key;
-        event.is_delete = change->is_delete;
-        if (event.is_delete) {
-            event.record = RecordView{.key = event.key, .mod_revision = at->revision}.encode();
-        } else {
-            event.record = version(event.key, at->revision);
-            // Replaced below the compacted revision, and gone: such an event is not promised to
-            // anyone.
-            if (event.record.empty()) continue;
-        }
-        event.replaced = change->replaced;
-        if (request.with_previous && event.replaced != 0 && at->revision - 1 >= compacted_)
-            event.previous = version(event.key, event.replaced);
-        previous_bytes += event.previous.size();
-        if (previous_bytes > request.max_previous_bytes) {
-            if (!out.empty() && out.back().revision == revision) out.pop_back();
-            *next = revision;
-            return out;
-        }
-        ++events;
-        bytes += event.key.size() + event.record.size() + event.previous.size();
-        if (out.empty() || out.back().revision != revision) out.push_back({revision, {}});
-        out.back().events.push_back(std::move(event));
+        if (!f(*at, *change)) return;
     }
-    *next = request.to + 1;
-    return out;
+}
+
+Event MvccStore::event_of(std::int64_t revision, const schema::Change& change) const {
+    return {change.is_delete,
+            std::string(change.key),
+            change.is_delete ? RecordView{.key = change.key, .mod_revision = revision}.encode()
+                             : version(change.key, revision),
+            change.replaced,
+            {}};
+}
+
+std::string MvccStore::previous_of(std::int64_t revision, const Event& event, std::int64_t oldest) const {
+    if (event.replaced == 0 || revision - 1 < oldest) return "";
+    return version(event.key, event.replaced);
 }
 
 }  // namespace kvstore

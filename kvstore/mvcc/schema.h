@@ -12,6 +12,7 @@
 //   l <lease>, a <lease> <key>   LeaseRecord; "": leases, and the keys attached to each
 //   u <name>                     users and roles, see kvstore/auth/auth_state.h
 //   m <name>                     applied index, revisions, compaction progress, …
+//   b, d, s, w                   "": fences, see kFences
 //
 // A record is a serialized mvccpb.KeyValue, so that a range answer can carry it as it lies here; a
 // head is one without key and value (RecordView::encode_head). A record is written once, and moved
@@ -34,10 +35,14 @@ inline constexpr char kLease = 'l';
 inline constexpr char kAttached = 'a';
 inline constexpr char kAuth = 'u';
 
+// Each byte is the key of an empty record. A seek ends only at a live record, so without these, one
+// at the end of a space would step over all that was erased at the start of the next.
+inline constexpr std::string_view kFences = "bdsw";
+
 // A value of more bytes is large.
 inline constexpr std::size_t kMostInline = 1024;
 
-// i64: kFormat. Earlier versions of the program wrote none, or another.
+// i64: kFormat.
 inline constexpr std::string_view kMetaFormat = "mformat";
 inline constexpr std::int64_t kFormat = 4;
 
@@ -99,6 +104,7 @@ std::string_view large_user_key(std::string_view place);
 struct RevisionKey {
     std::int64_t revision = 0;
     std::int64_t sub = 0;
+    friend bool operator==(const RevisionKey&, const RevisionKey&) = default;
 };
 std::optional<RevisionKey> parse_revision_key(std::string_view bytes);
 std::optional<std::int64_t> parse_lease_key(std::string_view bytes);

@@ -1,11 +1,10 @@
 #include "kvstore/mvcc/snapshot.h"
 
+#include <fmt/format.h>
 #include <leveldb/env.h>
 
 #include <charconv>
 
-#include "base/bytes.h"
-#include "base/crc32c.h"
 #include "base/log.h"
 #include "base/planted.h"
 #include "kvstore/mvcc/files.h"
@@ -38,6 +37,28 @@ auto when_there_is_space(const Database::Options& options, Step step) {
 constexpr std::size_t kCommitBytes = 1 << 20;
 
 constexpr std::string_view kCurrentFile = "/CURRENT-GENERATION";
+constexpr std::string_view kIncoming = "incoming";
+
+// What is read when the copy is put in use must be sound; then it is too late to refuse it.
+base::Status check_copy(const Database& db) {
+    if (db.get(schema::kMetaFormat) != schema::encode_number(schema::kFormat))
+        return base::data_loss("the snapshot has no valid format marker");
+    const auto malformed = [](std::string_view what) {
+        return base::data_loss(fmt::format("the snapshot contains {} that cannot be decoded", what));
+    };
+    for (const auto number :
+         {schema::kMetaRevision, schema::kMetaCompacted, schema::kMetaScrubbed, schema::kMetaKeys})
+        if (const auto value = db.get(number); value && value->size() != sizeof(std::int64_t))
+            return malformed(number);
+    const auto cursor = db.cursor();
+    for (cursor->seek({&schema::kLease, 1}); cursor->valid() && cursor->key()[0] == schema::kLease;
+         cursor->next())
+        if (!LeaseRecord().ParseFromString(std::string(cursor->value())))
+            return malformed("a lease");
+    if (has_unfinished(db, MvccStore::history_span(db).revision))
+        return base::data_loss("the snapshot contains changes newer than its revision");
+    return {};
+}
 
 }  // namespace
 
@@ -45,32 +66,18 @@ SnapshotSource::SnapshotSource(const Database& db) : cursor_(db.snapshot_cursor(
     cursor_->seek("");
 }
 
-void SnapshotSource::append(std::string* out, std::string_view bytes) {
-    crc_ = base::crc32c(bytes, crc_);
-    out->append(bytes);
-}
-
 std::string SnapshotSource::next_chunk(std::size_t bytes) {
     std::string out;
     if (at_ == At::kHeader) {
-        append(&out, kMagic);
+        out = framing_.begin(kMagic);
         at_ = At::kEntries;
     }
-    std::string head;
-    for (; at_ == At::kEntries && cursor_->valid() && out.size() < bytes;
-         cursor_->next(), ++count_) {
-        head.assign(1, kEntry);
-        base::append_varint(&head, cursor_->key().size());
-        base::append_varint(&head, cursor_->value().size());
-        append(&out, head);
-        append(&out, cursor_->key());
-        append(&out, cursor_->value());
+    for (; at_ == At::kEntries && cursor_->valid() && out.size() < bytes; cursor_->next()) {
+        framing_.append_head(&out, cursor_->key(), cursor_->value());
+        out += cursor_->value();
     }
     if (at_ == At::kEntries && !cursor_->valid() && out.size() < bytes) {
-        head.assign(1, kTrailer);
-        base::append_le(&head, count_);
-        append(&out, head);
-        base::append_le(&out, crc_);
+        out += framing_.end();
         at_ = At::kDone;
     }
     return out;
@@ -102,7 +109,7 @@ base::Result<std::unique_ptr<Database>> DatabaseDirectory::open() {
     TRY(current_, read_current());
     TRY(const auto generations, files_.directories_in(directory_));
     for (const std::string& name : generations) {
-        if (name == std::to_string(current_)) continue;
+        if (name == std::to_string(current_) || name == kIncoming) continue;
         LOG_INFO("kvstore", "removing unused {}/{}", directory_, name);
         TRY_VOID(files_.remove_all(directory_ + "/" + name));
     }
@@ -120,6 +127,14 @@ base::Result<std::unique_ptr<Database>> DatabaseDirectory::reopen(const Database
     return when_there_is_space(options_, [this] { return Database::open(options_); });
 }
 
+std::string DatabaseDirectory::checkpoint_path() {
+    return fmt::format("{}/checkpoint-{}", directory_, ++checkpoints_);
+}
+
+std::string DatabaseDirectory::incoming_path() const {
+    return fmt::format("{}/{}", directory_, kIncoming);
+}
+
 base::Status DatabaseDirectory::sync_names() {
     return files_.sync_directory(path_of(current_));
 }
@@ -127,21 +142,19 @@ base::Status DatabaseDirectory::sync_names() {
 base::Result<std::unique_ptr<DatabaseDirectory::Installer>> DatabaseDirectory::install() {
     const std::uint64_t generation = current_ + 1;
     TRY_VOID(files_.remove_all(path_of(generation)));
-    Database::Options options = options_;
-    options.directory = path_of(generation);
-    TRY(auto db, Database::open(options));
     if (base::planted(base::PlantedBug::kSnapshotNotAtomic))
         TRY_VOID(files_.write_atomic(directory_ + std::string(kCurrentFile),
                                      std::to_string(generation) + "\n"));
-    return std::unique_ptr<Installer>(new Installer(*this, generation, std::move(db)));
+    return std::unique_ptr<Installer>(new Installer(*this, generation));
 }
 
-DatabaseDirectory::Installer::Installer(DatabaseDirectory& owner, std::uint64_t generation,
-                                        std::unique_ptr<Database> db)
+DatabaseDirectory::Installer::Installer(DatabaseDirectory& owner, std::uint64_t generation)
     : owner_(owner),
       generation_(generation),
-      db_(std::move(db)),
-      parser_([this](std::string_view key, std::string_view value) { take(key, value); }) {}
+      parser_([this](std::string_view key, std::string_view value) {
+          if (taken_) taken_ = take(key, value);
+      }),
+      tables_(owner.files_, owner.incoming_path()) {}
 
 DatabaseDirectory::Installer::~Installer() {
     db_.reset();
@@ -151,44 +164,50 @@ DatabaseDirectory::Installer::~Installer() {
 
 base::Status DatabaseDirectory::Installer::add(std::string_view chunk) {
     // Once its memtables are full, whoever writes would wait for the disk.
-    if (owner_.files_.space(owner_.directory_).free < 3 * owner_.options_.write_buffer_bytes)
+    if (owner_.files_.space(owner_.directory_).free < 3 * owner_.options_.write_buffer_bytes) {
+        // The next snapshot may be smaller, and would find no room beside these.
+        (void)owner_.files_.remove_all(owner_.incoming_path());
         return base::Error(base::Code::kResourceExhausted, "not enough disk space for a snapshot");
-    return parser_.add(chunk);
+    }
+    TRY_VOID(parser_.add(chunk));
+    return taken_;
 }
 
-void DatabaseDirectory::Installer::take(std::string_view key, std::string_view value) {
-    // What is read when the copy is put in use must be sound; then it is too late to refuse it.
-    if (key == schema::kMetaFormat) of_format_ = value == schema::encode_number(schema::kFormat);
-    if (schema::parse_lease_key(key)) {
-        LeaseRecord lease;
-        if (!lease.ParseFromArray(value.data(), static_cast<int>(value.size())))
-            malformed_ = "a lease";
-    }
-    for (const auto number :
-         {schema::kMetaRevision, schema::kMetaCompacted, schema::kMetaScrubbed, schema::kMetaKeys})
-        if (key == number && value.size() != sizeof(std::int64_t)) malformed_ = number;
+base::Status DatabaseDirectory::Installer::open_database() {
+    if (db_) return {};
+    Database::Options options = owner_.options_;
+    options.directory = owner_.path_of(generation_);
+    TRY(db_, Database::open(options));
+    return {};
+}
+
+base::Status DatabaseDirectory::Installer::take(std::string_view key, std::string_view value) {
+    if (parser_.has_files()) return tables_.take(key, value);
+    TRY_VOID(open_database());
     db_->put(key, value);
     uncommitted_ += key.size() + value.size();
-    if (uncommitted_ < kCommitBytes) return;
+    if (uncommitted_ < kCommitBytes) return {};
     db_->commit();
     uncommitted_ = 0;
+    return {};
 }
 
 base::Status DatabaseDirectory::Installer::seal() {
+    TRY_VOID(taken_);
     if (!parser_.complete()) return base::data_loss("the snapshot is truncated");
-    if (!of_format_) return base::data_loss("the snapshot has no valid format marker");
-    if (!malformed_.empty())
-        return base::data_loss("the snapshot contains " + malformed_ + " that cannot be decoded");
+    if (parser_.has_files()) TRY_VOID(tables_.move_to(owner_.path_of(generation_)));
+    TRY_VOID(open_database());
     db_->commit();
-    if (has_unfinished(*db_, MvccStore(*db_).revision()))
-        return base::data_loss("the snapshot contains changes newer than its revision");
-    TRY_VOID(db_->sync());
+    TRY_VOID(check_copy(*db_));
+    if (!parser_.has_files()) TRY_VOID(db_->sync());
     db_.reset();
+    TRY_VOID(owner_.files_.sync_directory(owner_.path_of(generation_)));
+    sealed_ = true;
     return {};
 }
 
 base::Status DatabaseDirectory::Installer::finish() {
-    CHECK(db_ == nullptr, "seal() comes first");
+    CHECK(sealed_, "seal() comes first");
     TRY_VOID(when_there_is_space(owner_.options_, [this] {
         return owner_.files_.write_atomic(owner_.directory_ + std::string(kCurrentFile),
                                           std::to_string(generation_) + "\n");

@@ -1,8 +1,7 @@
 #pragma once
 // Snapshots: a consistent copy of the whole database as a stream of chunks, and its installation in
-// place of the present one. The stream is a header, then every key and value in order, then a
-// trailer with the count and a CRC-32C over everything before it. Documented in
-// docs/internals/storage.md.
+// place of the present one. The stream has LevelDB's files (table_transfer.h), or every record in
+// order. Documented in docs/internals/storage.md.
 
 #include <cstdint>
 #include <memory>
@@ -12,6 +11,7 @@
 #include "base/result.h"
 #include "kvstore/mvcc/db.h"
 #include "kvstore/mvcc/snapshot_parser.h"
+#include "kvstore/mvcc/table_transfer.h"
 
 namespace leveldb {
 class Env;
@@ -19,8 +19,8 @@ class Env;
 
 namespace kvstore {
 
-// Reads what was committed when it was made. May be used on another thread than the database;
-// outlived by it.
+// The records that were committed when it was made. Unlike a checkpoint, it needs no disk space.
+// May be used on another thread than the database; outlived by it.
 class SnapshotSource {
   public:
     explicit SnapshotSource(const Database& db);
@@ -28,11 +28,8 @@ class SnapshotSource {
     std::string next_chunk(std::size_t bytes);
 
   private:
-    void append(std::string* out, std::string_view bytes);
-
     std::unique_ptr<Cursor> cursor_;
-    std::uint32_t crc_ = 0;
-    std::uint64_t count_ = 0;
+    SnapshotFraming framing_;
     enum class At { kHeader, kEntries, kDone } at_ = At::kHeader;
 };
 
@@ -50,12 +47,19 @@ class DatabaseDirectory {
     // wait for a running compaction.
     base::Status sync_names();
 
-    // Receives a stream of SnapshotSource into a generation of its own. Bytes may come cut
-    // anywhere.
+    // For Database::checkpoint(): another one at each call. The next start removes it.
+    std::string checkpoint_path();
+    // Where the tables of a snapshot wait until it is whole.
+    std::string incoming_path() const;
+
+    // Receives a stream of SnapshotSource or of TableSender into a generation of its own. Bytes may
+    // come cut anywhere.
     class Installer {
       public:
         ~Installer();
-        // DataLoss when the stream is not what SnapshotSource writes.
+        // For TableSender::next_chunk().
+        std::string held() const { return tables_.held(); }
+        // DataLoss when the stream is not what those write.
         base::Status add(std::string_view chunk);
         // Checks that the stream is whole and makes it durable.
         base::Status seal();
@@ -64,16 +68,18 @@ class DatabaseDirectory {
 
       private:
         friend class DatabaseDirectory;
-        Installer(DatabaseDirectory& owner, std::uint64_t generation, std::unique_ptr<Database> db);
-        void take(std::string_view key, std::string_view value);
+        Installer(DatabaseDirectory& owner, std::uint64_t generation);
+        base::Status open_database();
+        base::Status take(std::string_view key, std::string_view value);
 
         DatabaseDirectory& owner_;
         std::uint64_t generation_;
         std::unique_ptr<Database> db_;
         SnapshotParser parser_;
         std::size_t uncommitted_ = 0;
-        bool of_format_ = false;
-        std::string malformed_;  // what cannot be read
+        TableReceiver tables_;
+        base::Status taken_;  // the first error of take()
+        bool sealed_ = false;
         bool finished_ = false;
     };
     base::Result<std::unique_ptr<Installer>> install();
@@ -86,6 +92,7 @@ class DatabaseDirectory {
     Database::Options options_;
     Files& files_;
     std::uint64_t current_ = 0;
+    std::uint64_t checkpoints_ = 0;
 };
 
 }  // namespace kvstore

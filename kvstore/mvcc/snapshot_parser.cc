@@ -12,12 +12,34 @@ using namespace snapshot_format;
 namespace {
 
 constexpr std::size_t kTrailerBytes = 1 + sizeof(std::uint64_t) + sizeof(std::uint32_t);
-// No key or value of ours is larger than a request may be; a longer length is damage.
+// A longer length is damage.
 constexpr std::uint64_t kMaxLength = std::uint64_t{1} << 30;
 // An entry's first byte and two varints.
 constexpr std::size_t kMaxHead = 21;
 
 }  // namespace
+
+std::string SnapshotFraming::begin(std::string_view magic) {
+    crc_ = base::crc32c(magic);
+    return std::string(magic);
+}
+
+void SnapshotFraming::append_head(std::string* out, std::string_view key, std::string_view value) {
+    const std::size_t begin = out->size();
+    out->push_back(kEntry);
+    base::append_varint(out, key.size());
+    base::append_varint(out, value.size());
+    out->append(key);
+    crc_ = base::crc32c(value, base::crc32c(std::string_view(*out).substr(begin), crc_));
+    ++count_;
+}
+
+std::string SnapshotFraming::end() {
+    std::string out(1, kTrailer);
+    base::append_le(&out, count_);
+    base::append_le(&out, base::crc32c(out, crc_));
+    return out;
+}
 
 base::Error SnapshotParser::damaged(std::string_view rest, std::string_view what) const {
     return base::data_loss(fmt::format("the snapshot is corrupt at byte {}: {}",
@@ -28,11 +50,13 @@ base::Status SnapshotParser::add(std::string_view chunk) {
     pending_.append(chunk);
     std::string_view rest = pending_;
     if (!has_header_) {
-        if (!kMagic.starts_with(rest.substr(0, kMagic.size())))
+        const std::string_view magic = rest.substr(0, kMagic.size());
+        has_files_ = magic == kFilesMagic;
+        if (!kMagic.starts_with(magic) && !kFilesMagic.starts_with(magic))
             return base::data_loss(
                 "unrecognized header: not a Coxswain snapshot, or from an incompatible version");
         if (rest.size() < kMagic.size()) return {};
-        crc_ = base::crc32c(kMagic, crc_);
+        crc_ = base::crc32c(magic, crc_);
         rest.remove_prefix(kMagic.size());
         has_header_ = true;
     }

@@ -1,6 +1,6 @@
 #pragma once
-// SnapshotParser: reads the stream that SnapshotSource writes (docs/internals/storage.md), cut
-// anywhere, and checks it. Pure; the bytes may come from anybody.
+// The stream of a snapshot between members (docs/internals/storage.md): SnapshotFraming writes it,
+// and SnapshotParser reads it, cut anywhere, and checks it. Pure; the bytes may come from anybody.
 
 #include <cstdint>
 #include <functional>
@@ -11,6 +11,18 @@
 #include "base/result.h"
 
 namespace kvstore {
+
+class SnapshotFraming {
+  public:
+    std::string begin(std::string_view magic);
+    // All of an entry but its value, which the caller sends next.
+    void append_head(std::string* out, std::string_view key, std::string_view value);
+    std::string end();
+
+  private:
+    std::uint32_t crc_ = 0;
+    std::uint64_t count_ = 0;
+};
 
 class SnapshotParser {
   public:
@@ -24,6 +36,8 @@ class SnapshotParser {
     base::Status add(std::string_view chunk);
     // The end was read, and count and checksum are right.
     bool complete() const { return complete_; }
+    // Its entries are LevelDB's files, and not records. Known before the first of them.
+    bool has_files() const { return has_files_; }
 
   private:
     base::Error damaged(std::string_view rest, std::string_view what) const;
@@ -37,12 +51,15 @@ class SnapshotParser {
     std::uint32_t crc_ = 0;
     std::uint64_t count_ = 0;
     bool has_header_ = false;
+    bool has_files_ = false;
     bool complete_ = false;
 };
 
 // What the stream is made of.
 namespace snapshot_format {
-inline constexpr std::string_view kMagic = "coxswain snapshot 4\n";  // below: earlier schemas
+inline constexpr std::string_view kMagic = "coxswain snapshot 4\n";
+inline constexpr std::string_view kFilesMagic = "coxswain db-files 4\n";
+static_assert(kFilesMagic.size() == kMagic.size());
 // An entry begins with this byte, the trailer with the other.
 inline constexpr char kEntry = 'e';
 inline constexpr char kTrailer = 't';

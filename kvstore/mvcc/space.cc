@@ -1,7 +1,6 @@
 // What a database takes on the disk, and what it gives back.
 
 #include <leveldb/table_builder.h>
-#include <leveldb/write_batch.h>
 
 #include <algorithm>
 #include <utility>
@@ -10,8 +9,6 @@
 
 namespace kvstore {
 namespace {
-
-constexpr const char* kAfterAllKeys = "\xFF\xFF\xFF\xFF";
 
 // A file that is written nowhere.
 class Nowhere final : public leveldb::WritableFile {
@@ -30,7 +27,7 @@ base::Result<std::optional<std::string>> Database::defragment(const std::string&
     // A blocked write notices freed space only when it tries again, five times a second.
     for (int look = 0; look < 20 && level_->env().lacks_room() && has_room(); ++look)
         level_->env().SleepForMicroseconds(50'000);
-    if (level_->env().lacks_room() || !has_room())
+    if (!level_->may_merge())
         return base::Error(base::Code::kResourceExhausted,
                            "etcdserver: not enough disk space to rewrite tables: " +
                                std::to_string((level_->merge_bytes() >> 20) + 1) +
@@ -50,25 +47,9 @@ base::Result<std::optional<std::string>> Database::defragment(const std::string&
     // What is damaged is found, and said, where it is read for an answer.
     if (!it->status().ok()) return std::optional<std::string>();
     it.reset();
-    const leveldb::Slice from(begin);
-    const leveldb::Slice to = end ? leveldb::Slice(*end) : leveldb::Slice();
-    level_->before_waiting();
-    const TablesEnv::Unheld unheld(level_->env());
-    const bool is_young = std::cmp_less(approximate_size(), 2 * level_->options.write_buffer_bytes);
-    level_->db().CompactRange(begin.empty() ? nullptr : &from, end ? &to : nullptr);
-    // The first memtable goes straight to the last level, which LevelDB rewrites only to merge
-    // something into it. These deletions span all keys, and neither key exists.
-    if (is_young && !end) {
-        leveldb::WriteBatch span;
-        span.Delete("");
-        span.Delete(kAfterAllKeys);
-        if (level_->db().Write(leveldb::WriteOptions(), &span).ok())
-            level_->db().CompactRange(nullptr, nullptr);
-    }
-    // LevelDB answers every write with what went wrong in the background.
-    leveldb::WriteBatch empty;
-    const auto status = level_->db().Write(leveldb::WriteOptions(), &empty);
-    if (!status.ok()) return to_error(status, "rewrite tables");
+    const bool is_whole = level_->is_young();
+    TRY_VOID(level_->merge(begin, end ? *end : Level::kAfterAllKeys));
+    if (is_whole) end.reset();
     return end;
 }
 
@@ -86,10 +67,7 @@ void Database::lose_patience() const {
 }
 
 std::int64_t Database::approximate_size() const {
-    leveldb::Range all("", kAfterAllKeys);
-    std::uint64_t size = 0;
-    level_->db().GetApproximateSizes(&all, 1, &size);
-    return static_cast<std::int64_t>(size + level_->memory());
+    return static_cast<std::int64_t>(level_->size());
 }
 
 std::int64_t Database::measure_live() const {

@@ -47,12 +47,14 @@ MvccStore::HistorySpan MvccStore::history_span(const Database& db) {
 }
 
 void MvccStore::rebind(Database& db) {
-    db_ = &db;
     const HistorySpan span = history_span(db);
+    if (std::exchange(db_, &db) != &db) {
+        scrub_from_.clear();
+        intact_ = span.compacted;
+    }
     revision_ = span.revision;
     compacted_ = span.compacted;
     scrubbed_ = load_i64(db, schema::kMetaScrubbed, 0);
-    scrub_from_.clear();
     keys_ = load_i64(db, schema::kMetaKeys, 0);
 }
 
@@ -252,6 +254,10 @@ class MvccStore::Writer {
     // From the first change on, readers inside this command are at its revision.
     void note(const schema::Change& change) {
         store_.revision_ = revision_;
+        if (events_ && events_->events.size() >= store_.max_events) {
+            store_.wants_events = false;
+            events_ = nullptr;
+        }
         store_.db_->put(schema::revision_key(revision_, changes_++), schema::encode_change(change));
     }
 
@@ -332,8 +338,14 @@ base::Status MvccStore::lease_revoke(std::int64_t id) {
     if (!lease_exists(id)) return errors::lease_not_found();
     ++counters_.leases_revoked;
     Writer writer(*this);
-    for (const auto& key : lease_keys(id))
+    const auto erase = [&](std::string_view key) {
         writer.erase(key, {}, [](std::string_view, std::int64_t) {});
+        return true;
+    };
+    if (db_->writes_in_slices())
+        visit_lease_keys(id, erase);
+    else
+        std::ranges::for_each(lease_keys(id), erase);
     writer.finish();
     db_->erase(schema::lease_key(id));
     return {};
@@ -376,54 +388,16 @@ void MvccStore::visit_lease_keys(std::int64_t id,
         if (!f(schema::attached_user_key(cursor->key()))) return;
 }
 
-bool MvccStore::changes_more_than(const Command& command, std::size_t keys) const {
-    std::size_t seen = 0;
-    const auto count = [&](const pb::DeleteRangeRequest& request) {
-        if (!request.range_end().empty())
-            visit_heads(request.key(), request.range_end(),
-                        [&](std::string_view, std::string_view) { return ++seen <= keys; });
-        return seen > keys;
-    };
-    // A few bytes in the log then stand for many in the batch, so it must not share one.
-    const auto copies_large = [&](const pb::PutRequest& request) {
-        if (!request.ignore_value()) return false;
-        const auto head = db_->get(schema::current_key(request.key()));
-        return head && RecordView::parse(*head).value_or(RecordView()).apart;
-    };
-    const auto count_all = [&](const pb::TxnRequest& txn, const auto& again) -> bool {
-        const auto any = [&](const pb::RequestOp& op) {
-            return (op.has_request_put() && (++seen > keys || copies_large(op.request_put()))) ||
-                   (op.has_request_delete_range() && count(op.request_delete_range())) ||
-                   (op.has_request_txn() && again(op.request_txn(), again));
-        };
-        return std::any_of(txn.success().begin(), txn.success().end(), any) ||
-               std::any_of(txn.failure().begin(), txn.failure().end(), any);
-    };
-    switch (command.op_case()) {
-        case Command::kPut:
-            return copies_large(command.put());
-        case Command::kDeleteRange:
-            return count(command.delete_range());
-        case Command::kTxn:
-            return count_all(command.txn(), count_all);
-        case Command::kLeaseRevoke:
-            return lease_keys(command.lease_revoke().id(), keys + 1).size() > keys;
-        default:
-            return false;
+void MvccStore::skim_lease_keys(
+    std::int64_t id,
+    const std::function<std::optional<std::string>(std::string_view)>& leap) const {
+    const std::string prefix = schema::attached_prefix(id);
+    const auto cursor = db_->cursor();
+    for (std::optional<std::string> from = ""; from;
+         from = leap(schema::attached_user_key(cursor->key()))) {
+        cursor->seek(prefix + *from);
+        if (!cursor->valid() || !cursor->key().starts_with(prefix)) return;
     }
-}
-
-bool MvccStore::copies_more_than(const pb::TxnRequest& request, std::size_t bytes) const {
-    std::size_t seen = 0;
-    const auto exceeds = [&](const pb::TxnRequest& txn, const auto& again) -> bool {
-        const auto any = [&](const pb::RequestOp& op) {
-            if (op.request_put().ignore_value())
-                seen += record(op.request_put().key(), 0).value_or("").size();
-            return seen > bytes || (op.has_request_txn() && again(op.request_txn(), again));
-        };
-        return std::ranges::any_of(txn.success(), any) || std::ranges::any_of(txn.failure(), any);
-    };
-    return exceeds(request, exceeds);
 }
 
 MvccStore::Counters& MvccStore::Counters::operator+=(const Counters& other) {
@@ -452,8 +426,9 @@ std::vector<std::int64_t> MvccStore::leases() const {
 base::Status MvccStore::compact(std::int64_t revision) {
     if (revision <= compacted_) return errors::compacted();
     if (revision > revision_) return errors::future_revision();
+    // What stayed at the earlier one goes, too.
+    if (scrub_from_ >= schema::revision_key(compacted_)) scrub_from_.clear();
     compacted_ = revision;
-    scrub_from_.clear();  // what stayed at the earlier one goes, too
     save_i64(*db_, schema::kMetaCompacted, revision);
     return {};
 }
@@ -462,6 +437,7 @@ base::Status MvccStore::compact(std::int64_t revision) {
 // revision, and the deletions below it: each change tells its own, so nothing is searched for.
 bool MvccStore::scrub(int budget) {
     if (scrubbed_ >= compacted_) return false;
+    intact_ = compacted_;
     std::vector<std::string> gone;
     std::int64_t reached = compacted_;
     const std::string from = std::exchange(scrub_from_, {});

@@ -13,6 +13,7 @@
 #include "base/result.h"
 #include "kvstore/mvcc/db.h"
 #include "kvstore/mvcc/event.h"
+#include "kvstore/mvcc/schema.h"
 
 namespace etcdserverpb {
 class CompactionRequest;
@@ -74,6 +75,8 @@ class MvccStore {
     // The newest revision; 1 when nothing was ever written.
     std::int64_t revision() const { return revision_; }
     std::int64_t compacted_revision() const { return compacted_; }
+    // The compacted revision as of the last scrub(): the history from there on is still whole.
+    std::int64_t intact_revision() const { return intact_; }
 
     // Reads. `header.revision` is filled, the rest of headers is the caller's. Compacted and future
     // revisions are errors, and so is a response that exceeds `budget`. A null one has no limit.
@@ -125,37 +128,39 @@ class MvccStore {
     // As last checkpointed; 0: all of it.
     std::int64_t lease_remaining(std::int64_t id) const;
     std::vector<std::string> lease_keys(std::int64_t id, std::size_t limit = SIZE_MAX) const;
+    // The first of them, and then the first from the key that `leap` has returned for the one
+    // before, until it returns none.
+    void skim_lease_keys(
+        std::int64_t id,
+        const std::function<std::optional<std::string>(std::string_view key)>& leap) const;
     // The same keys one by one, until `visit` returns false. It must not write to the store.
     void visit_lease_keys(std::int64_t id,
                           const std::function<bool(std::string_view key)>& visit) const;
     std::vector<std::int64_t> leases() const;
 
-    // History for watchers: the changes of revisions from `from` (not below the compacted revision)
-    // up to `to`, whole revisions, oldest first, until one of the limits is reached. `want(key)`
-    // chooses. `previous` is filled when asked. `next` becomes the revision to go on from (`to`+1
-    // at the end).
-    struct HistoryRequest {
-        std::int64_t from = 0;
-        std::int64_t to = 0;
-        std::size_t max_events = 1000;     // gathered
-        std::size_t max_bytes = 1 << 20;   // of these
-        std::size_t max_changes = 10'000;  // looked at
-        bool with_previous = false;
-        // It stops before a revision whose previous records are larger, even if that is the first.
-        std::size_t max_previous_bytes = SIZE_MAX;
-        std::function<bool(std::string_view key)> want;
-    };
-    std::vector<RevisionEvents> history(const HistoryRequest& request, std::int64_t* next) const;
+    // The history, oldest first, from `from` on until `visit` returns false. `from` is not below
+    // intact_revision(). `visit` must not write to the store.
+    void visit_changes(
+        schema::RevisionKey from,
+        const std::function<bool(schema::RevisionKey at, const schema::Change&)>& visit) const;
+    // For watchers, without `previous`.
+    Event event_of(std::int64_t revision, const schema::Change& change) const;
+    // What that event has replaced; "" if nothing, or if that was before the revision `oldest`.
+    std::string previous_of(std::int64_t revision, const Event& event, std::int64_t oldest) const;
 
     // CRC-32C over all that can be read at revisions from the compacted one up to `revision` (0:
-    // the newest). The same on every member with the same log, however far its scrubbing is.
+    // the newest). The same on every member with the same log, however far its scrubbing is. It
+    // blocks, and fails as VersionsInOrder does.
     base::Result<std::uint32_t> hash(std::int64_t revision) const;
 
     // How many keys live.
     std::int64_t keys() const { return keys_; }
-    // Whether the command deletes or puts more than `keys` keys, or may: each branch of a
-    // transaction counts. Reads no more than that. Also true if it copies a large stored value.
-    bool changes_more_than(const Command& command, std::size_t keys) const;
+    // Whether a read of these keys may step over many records that it does not return.
+    bool may_be_slow(const etcdserverpb::RangeRequest& request) const;
+    // Whether the command changes or reads more than `keys` keys, or may: each branch of a
+    // transaction counts. Reads no more than that. Also true if it copies a large stored value, or
+    // may step over many erased records. Members may differ in that.
+    bool touches_more_than(const Command& command, std::size_t keys) const;
     // Whether the values that its puts with `ignore_value` write again exceed `bytes`, in all
     // branches together. Reads no more than that.
     bool copies_more_than(const etcdserverpb::TxnRequest& request, std::size_t bytes) const;
@@ -181,11 +186,13 @@ class MvccStore {
 
     // Called at the end of each writing command that changed something, where someone wants it.
     std::function<void(RevisionEventsPtr)> on_events;
+    // A command with more changes than max_events turns it off, and has no events.
     bool wants_events = true;
+    std::size_t max_events = SIZE_MAX;
 
   private:
     class Writer;
-    friend class Writer;
+    class Estimate;
 
     // Visits the live records of an interval as of `revision` (0: now) in key order until `visit`
     // answers false.
@@ -214,6 +221,7 @@ class MvccStore {
     Database* db_ = nullptr;
     std::int64_t revision_ = 1;
     std::int64_t compacted_ = 0;
+    std::int64_t intact_ = 0;
     std::int64_t scrubbed_ = 0;
     std::string scrub_from_;  // where scrub() goes on; empty: at scrubbed_
     std::int64_t keys_ = 0;

@@ -121,8 +121,9 @@ leveldb::Status TablesEnv::NewWritableFile(const std::string& name, leveldb::Wri
 }
 
 leveldb::Status TablesEnv::RemoveFile(const std::string& name) {
-    if (name.ends_with(".ldb")) half_written_ = 0;
-    return target()->RemoveFile(name);
+    if (!name.ends_with(".ldb")) return target()->RemoveFile(name);
+    half_written_ = 0;
+    return keeps_tables_ ? leveldb::Status() : target()->RemoveFile(name);
 }
 
 leveldb::Status TablesEnv::NewSequentialFile(const std::string& name,

@@ -51,6 +51,8 @@ class TablesEnv final : public leveldb::EnvWrapper {
     bool is_patient() const { return patient_; }
     // Of the tables that are being written: they take the place of others, which are still there.
     std::uint64_t half_written() const { return half_written_; }
+    // While it is set, no table is removed. LevelDB tries again after its next merge.
+    void keep_tables(bool keeps) { keeps_tables_ = keeps; }
     // How often LevelDB has switched to a new memtable in a call of the calling thread.
     static std::uint64_t own_memtable_switches();
 
@@ -101,6 +103,7 @@ class TablesEnv final : public leveldb::EnvWrapper {
     void release(std::unique_lock<std::mutex> lock);
 
     std::function<bool()> make_room_;
+    std::atomic<bool> keeps_tables_ = false;
     std::atomic<bool> patient_ = false;
     std::atomic<bool> lacks_room_ = false;
     std::atomic<std::uint64_t> half_written_ = 0;

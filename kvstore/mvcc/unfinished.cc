@@ -1,8 +1,6 @@
 #include "kvstore/mvcc/unfinished.h"
 
 #include <string>
-#include <utility>
-#include <vector>
 
 #include "base/log.h"
 #include "base/planted.h"
@@ -12,10 +10,9 @@
 namespace kvstore {
 namespace {
 
-// What is taken back in one write.
-constexpr std::size_t kMostChanges = 1000;
+constexpr std::size_t kChangesPerReport = 1'000'000;
 
-base::Status undo(Database& db, const std::string& place, const std::string& what) {
+base::Status undo(Database& db, std::string_view place, std::string_view what) {
     const auto at = schema::parse_revision_key(place);
     const auto change = schema::parse_change(what);
     const auto damaged = [&] {
@@ -43,25 +40,21 @@ bool has_unfinished(const Database& db, std::int64_t newest) {
 
 base::Status undo_unfinished(Database& db, std::int64_t newest) {
     if (base::planted(base::PlantedBug::kUnfinishedStays)) return {};
+    if (!has_unfinished(db, newest)) return {};
+    LOG_INFO("kvstore", "rolling back a deletion that was interrupted, to apply it again");
+    const auto writer = db.fork();
+    writer->write_in_slices();
     std::size_t count = 0;
-    while (has_unfinished(db, newest)) {
-        std::vector<std::pair<std::string, std::string>> changes;
-        {
-            const auto cursor = db.cursor();
-            for (cursor->seek(schema::revision_key(newest + 1));
-                 cursor->valid() && schema::parse_revision_key(cursor->key()) &&
-                 changes.size() < kMostChanges;
-                 cursor->next())
-                changes.emplace_back(cursor->key(), cursor->value());
-        }
-        for (const auto& [place, what] : changes)
-            TRY_VOID(undo(db, place, what));
-        db.commit();
-        count += changes.size();
+    const auto cursor = writer->snapshot_cursor();
+    for (cursor->seek(schema::revision_key(newest + 1));
+         cursor->valid() && schema::parse_revision_key(cursor->key()); cursor->next()) {
+        TRY_VOID(undo(*writer, cursor->key(), cursor->value()));
+        writer->slice_boundary();
+        if (++count % kChangesPerReport == 0) LOG_INFO("kvstore", "rolled back {} keys", count);
     }
-    if (count > 0)
-        LOG_INFO("kvstore",
-                 "a range deletion was interrupted after {} keys and will be applied again", count);
+    writer->commit();
+    LOG_INFO("kvstore", "a range deletion was interrupted after {} keys and will be applied again",
+             count);
     return {};
 }
 

@@ -103,25 +103,33 @@ void HashCheck::hash_view() {
     if (is_hashing_ || !round_.view) return;
     is_hashing_ = true;
     const std::shared_ptr<const StoreView> view = std::move(round_.view);
-    auto digest = std::make_shared<Digest>();
+    auto digest = std::make_shared<base::Result<Digest>>(Digest());
     machine_.in_background(
         Lane::kLong,
         [view, digest] {
             const auto hash = view->store.hash(0);
-            CHECK(hash.has_value(), "the newest revision is always readable");
-            *digest = {view->store.revision(), *hash};
+            // Data that contradicts itself differs from the others', and needs the same repair.
+            if (hash || hash.error().code == base::Code::kDataLoss)
+                *digest = Digest{view->store.revision(), hash.value_or(0)};
+            else
+                *digest = hash.error();
         },
         [this, alive = std::weak_ptr(alive_), digest, index = round_.index] {
             if (alive.expired()) return;
             is_hashing_ = false;
             if (index != round_.index) return hash_view();
-            round_.own = *digest;
+            if (!*digest) {
+                LOG_WARN("kvstore", "this member skips a comparison of its data: {}",
+                         digest->error().message);
+                return;
+            }
+            round_.own = **digest;
             Command command;
             HashReport& report = *command.mutable_hash_report();
             report.set_member(replica_.id().value());
             report.set_index(index.value());
-            report.set_revision(digest->revision);
-            report.set_hash(digest->hash);
+            report.set_revision(round_.own->revision);
+            report.set_hash(round_.own->hash);
             report.set_version(kHashVersion);
             report.set_is_copy(machine_.is_copy());
             replica_.propose(command.SerializeAsString(), [](const base::Result<ApplyResult>&) {});

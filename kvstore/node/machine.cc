@@ -19,47 +19,6 @@ namespace kvstore {
 
 namespace pb = etcdserverpb;
 
-class Machine::Reader final : public SnapshotReader {
-  public:
-    Reader(std::shared_ptr<Database> db, raft::Position position)
-        : db_(std::move(db)), source_(*db_), position_(position) {}
-    raft::Position position() const override { return position_; }
-    base::Result<std::string> next(std::size_t max_bytes) override {
-        return source_.next_chunk(max_bytes);
-    }
-
-  private:
-    std::shared_ptr<Database> db_;
-    SnapshotSource source_;
-    raft::Position position_;
-};
-
-class Machine::Writer final : public SnapshotWriter {
-  public:
-    Writer(Machine& machine, std::unique_ptr<DatabaseDirectory::Installer> installer,
-           raft::Position position)
-        : machine_(machine), installer_(std::move(installer)), position_(position) {}
-    base::Status write(std::string_view chunk) override { return installer_->add(chunk); }
-    base::Status seal() override {
-        TRY_VOID(installer_->seal());
-        if (machine_.is_copy()) return {};
-        return machine_.files().write_atomic(machine_.copy_mark(), "");
-    }
-    base::Status finish() override {
-        base::Status status = installer_->finish();
-        installer_.reset();
-        if (status) status = machine_.reload(position_);
-        // The log has given up what it had for this: only a new start finds a way.
-        if (!status) machine_.db_->on_failure(status.error());
-        return status;
-    }
-
-  private:
-    Machine& machine_;
-    std::unique_ptr<DatabaseDirectory::Installer> installer_;
-    raft::Position position_;
-};
-
 namespace {
 // On a small disk everything is smaller. What is to be left free on it.
 std::uint64_t fit_to_disk(Machine::Options& options, Files& files) {
@@ -206,11 +165,12 @@ base::Status Machine::load() {
         std::abort();
     };
     TRY_VOID(check_format());
+    for (const char& fence : schema::kFences)
+        if (!db_->get({&fence, 1})) db_->put({&fence, 1}, "");
+    db_->commit();
     applied_ = {};
-    if (auto bytes = db_->get(schema::kMetaApplied)) {
-        if (bytes->size() != 16) return base::data_loss("the database's applied index is corrupt");
-        applied_.index = raft::Index(base::load_le<std::uint64_t>(bytes->data()));
-        applied_.term = raft::Term(base::load_le<std::uint64_t>(bytes->data() + 8));
+    if (const auto bytes = db_->get(schema::kMetaApplied)) {
+        TRY(applied_, decode_applied(*bytes));
     }
     if (store_) {
         store_->rebind(*db_);
@@ -220,9 +180,9 @@ base::Status Machine::load() {
             events_.push_back(std::move(events));
         };
         hub_ = std::make_unique<WatchHub>(*store_);
-        // They are held once as records, and up to three times while they are encoded.
-        hub_->max_previous_bytes =
-            std::min(response_memory_->limit_bytes(), ResponseMemory::kLargestBytes) / 4;
+        hub_->max_plain_revision_bytes = std::min(response_memory_->limit_bytes(), ResponseMemory::kLargestBytes);
+// They are held once as records, and up to three times while they are encoded.
+ hub_->max_revision_bytes = hub_->max_plain_revision_bytes / 4;
     }
     TRY_VOID(undo_unfinished(*db_, store_->revision()));
     if (!alarms_.decode(db_->get(schema::kMetaAlarms).value_or("")))
@@ -231,6 +191,12 @@ base::Status Machine::load() {
     for (const auto id : store_->leases())
         lessor_.grant(id, store_->lease_ttl(id), now_ms(), store_->lease_remaining(id));
     return load_auth();
+}
+
+base::Result<raft::Position> Machine::decode_applied(std::string_view bytes) {
+    if (bytes.size() != 16) return base::data_loss("the database's applied index is corrupt");
+    return raft::Position{raft::Index(base::load_le<std::uint64_t>(bytes.data())),
+                          raft::Term(base::load_le<std::uint64_t>(bytes.data() + 8))};
 }
 
 base::Status Machine::check_format() {
@@ -427,6 +393,7 @@ void Machine::apply_aside(const ApplyContext& context, std::string_view payload,
     CHECK(aside->command.ParseFromArray(payload.data(), static_cast<int>(payload.size())));
     aside->upto = {context.index, context.term};
     aside->on.store.wants_events = hub_->watches(aside->keys());
+    aside->on.store.max_events = 2 * options_.long_command_keys;
     aside->on.store.on_events = [to = aside.get()](RevisionEventsPtr events) {
         to->events.push_back(std::move(events));
     };
@@ -462,7 +429,7 @@ void Machine::finish_aside(Aside& aside) {
     applied_ = aside.upto;
     if (aside.response && aside.command.has_lease_revoke())
         lessor_.revoke(aside.command.lease_revoke().id());
-    // Who began to watch meanwhile, when nobody did before, reads it from history.
+    // Watchers read a large revision from history. So do those that began meanwhile.
     if (aside.on.store.wants_events)
         hub_->notify(aside.events);
     else
@@ -483,6 +450,7 @@ void Machine::end_of_batch(raft::Position upto) {
 }
 
 void Machine::sync(base::UniqueFunction<void(base::Result<raft::Position>)> done) {
+    drop_incoming();
     auto status = std::make_shared<base::Status>();
     in_background(
         Lane::kApply, [db = db_, status] { *status = db->sync(); },
@@ -501,20 +469,6 @@ void Machine::in_background(Lane lane, base::UniqueFunction<void()> work,
         return options_.in_background(lane, std::move(work), std::move(then));
     work();
     then();
-}
-
-std::uint64_t Machine::snapshot_bytes() const {
-    return static_cast<std::uint64_t>(db_->approximate_size());
-}
-
-base::Result<std::unique_ptr<SnapshotReader>> Machine::open_snapshot() {
-    return std::unique_ptr<SnapshotReader>(std::make_unique<Reader>(db_, applied_));
-}
-
-base::Result<std::unique_ptr<SnapshotWriter>> Machine::begin_install(raft::Position position) {
-    TRY(auto installer, directory_.install());
-    return std::unique_ptr<SnapshotWriter>(
-        std::make_unique<Writer>(*this, std::move(installer), position));
 }
 
 }  // namespace kvstore

@@ -75,7 +75,7 @@ class Machine final : public StateMachine {
         // The database failed, and what it holds is unknown. Must not return. Null: the process
         // ends.
         std::function<void(const base::Error&)> on_failure;
-        // Commands that change more keys are carried out in the background.
+        // Commands that change or read more keys are carried out in the background.
         std::size_t long_command_keys = 1000;
         // Of response_memory(). 0: a quarter of what the process may use.
         std::size_t response_bytes = 0;
@@ -101,7 +101,7 @@ class Machine final : public StateMachine {
     std::int64_t now_ms() const { return options_.now_ms(); }
     // Of a command that is not in the log yet: whether it should have an entry of its own.
     bool takes_long(const Command& command) const {
-        return store_->changes_more_than(command, options_.long_command_keys);
+        return store_->touches_more_than(command, options_.long_command_keys);
     }
     // While a command is carried out aside, or room is awaited, nothing else may write to the
     // store.
@@ -116,6 +116,10 @@ class Machine final : public StateMachine {
     // or in a large database, whose compactions are costly. Otherwise, this has it flushed in the
     // background at a quarter of that size.
     void trim_memtable();
+    // Call at least once a second, and `at_once` when a scrub has ended. Merges erased records away
+    // in the background. Without `at_once`, that takes a fifth of the time at most, and waits a
+    // minute for a scrub.
+    void merge_erased(bool at_once);
     // The store as it stands, to be read on one other thread, or later.
     std::shared_ptr<const StoreView> view() const;
 
@@ -147,6 +151,7 @@ class Machine final : public StateMachine {
     raft::Position applied() const override { return applied_; }
     void sync(base::UniqueFunction<void(base::Result<raft::Position>)> done) override;
     base::Result<std::unique_ptr<SnapshotReader>> open_snapshot() override;
+    void prepare_snapshot(OnSnapshot done) override;
     std::uint64_t snapshot_bytes() const override;
     base::Result<std::unique_ptr<SnapshotWriter>> begin_install(raft::Position position) override;
 
@@ -156,12 +161,14 @@ class Machine final : public StateMachine {
     static constexpr std::int64_t kMaxLeaseTtl = 9'000'000'000;
 
   private:
-    class Reader;
     class Writer;
     struct Aside;
 
     explicit Machine(Options options);
     base::Status load();
+    static base::Result<raft::Position> decode_applied(std::string_view bytes);
+    // A member that follows the log has no use for the tables of a snapshot that was cut off.
+    void drop_incoming();
     // Marks a new database with the format of its data; FailedPrecondition where it is another.
     base::Status check_format();
     base::Status set_damaged_aside(const std::string& damage) const;
@@ -177,6 +184,7 @@ class Machine final : public StateMachine {
     static base::Result<Response> change(MvccStore& store, const Command& command,
                                          ResponseBudget* budget);
     void finish_aside(Aside& aside);
+    void merge_next_piece(std::int64_t began_ms);
     // Users, roles and tokens (kvstore/node/machine_auth.cc).
     base::Status load_auth();
     base::Result<Response> run_auth(const Command& command);
@@ -206,9 +214,14 @@ class Machine final : public StateMachine {
     LiveSize live_size_;
     std::int64_t measures_from_ms_ = 0;  // not before
     bool measures_ = false;
+    bool measures_after_merge_ = false;
+    bool merges_ = false;
+    bool merges_again_ = false;  // at once, after this merge
+    std::int64_t merges_from_ms_ = 0;
     std::int64_t trims_from_ms_ = 0;
     std::uint64_t memtable_bytes_ = 0;  // when trim_memtable() last looked
     bool busy_ = false;
+    std::shared_ptr<bool> is_receiving_ = std::make_shared<bool>(false);  // a Writer exists
     std::chrono::milliseconds pause_{0};                          // what has_room() found
     std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);  // what comes back later checks it
 };

@@ -79,6 +79,9 @@ std::int64_t Machine::in_use_bytes() {
 
 void Machine::measure_use() {
     constexpr std::int64_t kShare = 50;
+    // Its walk would step over all the erased records.
+    measures_after_merge_ = merges_;
+    if (merges_) return;
     // Simulated, nobody asks.
     if (measures_ || now_ms() < measures_from_ms_ || !options_.in_background) return;
     measures_ = true;
@@ -90,6 +93,35 @@ void Machine::measure_use() {
             measures_ = false;
             measures_from_ms_ = now_ms() + kShare * (now_ms() - began);
             if (db == db_) live_size_.measured(*live, db_->approximate_size());
+        });
+}
+
+void Machine::merge_erased(bool at_once) {
+    constexpr std::int64_t kScrubPatienceMs = 60'000;
+    merges_again_ = merges_again_ || at_once;
+    const std::int64_t from = merges_from_ms_ + (store_->scrubbing() ? kScrubPatienceMs : 0);
+    if (merges_ || busy_ || !options_.in_background || (!merges_again_ && now_ms() < from)) return;
+    merges_again_ = false;
+    if (!db_->has_erased()) {
+        merges_from_ms_ = store_->scrubbing() ? merges_from_ms_ : now_ms();
+        return;
+    }
+    merges_ = true;
+    merge_next_piece(now_ms());
+}
+
+void Machine::merge_next_piece(std::int64_t began_ms) {
+    constexpr std::int64_t kRestPerMergeTime = 4;
+    auto has_more = std::make_shared<bool>(false);
+    in_background(
+        Lane::kLong, [db = db_, has_more] { *has_more = db->merge_erased(); },
+        [this, alive = std::weak_ptr(alive_), has_more, began_ms] {
+            if (alive.expired()) return;
+            if (*has_more) return merge_next_piece(began_ms);
+            merges_ = false;
+            merges_from_ms_ = now_ms() + (kRestPerMergeTime * (now_ms() - began_ms));
+            if (merges_again_) merge_erased(true);
+            if (measures_after_merge_) measure_use();
         });
 }
 

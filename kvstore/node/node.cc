@@ -21,6 +21,8 @@ constexpr base::Millis kIdleTick{1000};  // no lease is shorter
 // A slice of compaction: small enough that no request waits for it noticeably.
 constexpr int kScrubBudget = 256;
 constexpr base::Millis kScrubPause{2};
+// How long a scrub waits for watchers that read a large revision from the history.
+constexpr std::int64_t kScrubPatienceMs = 30'000;
 // A read that a leader confirms later than this is told of in the metrics.
 constexpr std::int64_t kSlowReadMs = 500;
 // What a range may read at once where everybody waits for it.
@@ -63,14 +65,6 @@ Done<T> timed(Done<T> done) {
     return [began = OperationClock::now(), d = std::move(done)](base::Result<T> answer) mutable {
         observe_range(began, answer.has_value());
         d(std::move(answer));
-    };
-}
-
-// Keeps the budget's memory taken until the response has been handed on.
-template <class T>
-Done<T> paid_by(std::shared_ptr<ResponseBudget> budget, Done<T> done) {
-    return [b = std::move(budget), d = std::move(done)](base::Result<T> response) mutable {
-        d(std::move(response));
     };
 }
 
@@ -153,7 +147,7 @@ void Node::range(pb::RangeRequest request, Done<pb::RangeResponse> done, Caller 
     if (auto bad = validate(request); !bad) return done(bad.error());
     auto read = [this, caller = std::move(caller)](pb::RangeRequest r, Done<pb::RangeResponse> d) {
         if (auto may = auth::may(machine_.auth(), caller, r); !may) return d(may.error());
-        const auto lane = lane_if(!r.range_end().empty());
+        const auto lane = lane_if(!r.range_end().empty() || machine_.store().may_be_slow(r));
         const auto budget = std::make_shared<ResponseBudget>(machine_.response_memory());
         auto run = [r2 = std::move(r), budget](const MvccStore& store) {
             return store.range(r2, budget.get());
@@ -189,7 +183,7 @@ void Node::read_encoded(const pb::RangeRequest& request, Done<EncodedRange> done
     store.count_range();
     EncodedRange out;
     fill_header(&out.header);
-    if (request.range_end().empty()) {
+    if (request.range_end().empty() && !store.may_be_slow(request)) {
         if (const auto record = store.record(request.key(), request.revision())) {
             out.body.count = 1;
             std::string kv;
@@ -213,7 +207,8 @@ void Node::read_interval(const pb::RangeRequest& request, SharedRanges::Taker ta
     RangeReader::Options options = reader_options(request, store);
     options.budget = std::make_shared<ResponseBudget>(memory);
     auto reader = std::make_shared<RangeReader>(machine_.shared_database(), std::move(options));
-    if (!reader->step(kRecordsOnLoop)) return taker(body_of(*reader, *memory));
+    if (!store.may_be_slow(request) && !reader->step(kRecordsOnLoop))
+        return taker(body_of(*reader, *memory));
     const std::string question = question_of(request, store);
     if (shared_ranges_.join(question, std::move(taker))) return;
     auto read = [reader] {
@@ -318,12 +313,15 @@ void Node::compact(pb::CompactionRequest request, Done<pb::CompactionResponse> d
 
 void Node::scrub() {
     scrubs_later_ = false;
-    if (machine_.busy() || !machine_.has_room()) {
+    const std::int64_t began = machine_.now_ms();
+    if (machine_.store().scrubbing() && scrubs_since_ms_ == 0) scrubs_since_ms_ = began;
+    const bool waits_for_watchers = machine_.hub().is_owing() && scrubs_since_ms_ != 0 &&
+                                    began - scrubs_since_ms_ < kScrubPatienceMs;
+    if (machine_.busy() || waits_for_watchers || !machine_.has_room()) {
         scrubs_later_ = true;
         return scrub_->after(kScrubPause, [this] { scrub(); });
     }
-    const std::int64_t began = machine_.now_ms();
-    if (machine_.store().scrubbing() && scrubs_since_ms_ == 0) scrubs_since_ms_ = began;
+    if (machine_.store().scrubbing() && machine_.hub().is_owing()) machine_.hub().stop_owing();
     const bool more = machine_.store().scrub(kScrubBudget);
     if (machine_.database().has_uncommitted()) machine_.database().commit();
     if (more) {
@@ -332,6 +330,7 @@ void Node::scrub() {
         const base::Millis pause(2 * (machine_.now_ms() - began));
         return scrub_->after(std::max(kScrubPause, pause), [this] { scrub(); });
     }
+    machine_.merge_erased(/*at_once=*/true);
     machine_.measure_use();
     if (const auto since = std::exchange(scrubs_since_ms_, 0); since != 0)
         observe_compaction(base::Millis(machine_.now_ms() - since));
@@ -375,6 +374,7 @@ void Node::tick() {
     used_bytes_ = options_.quota_bytes > 0 ? machine_.database().approximate_size() : 0;
     auto_compact();
     machine_.trim_memtable();
+    machine_.merge_erased(/*at_once=*/false);
     // A compaction that another member was asked for is this one's, too.
     if (machine_.store().scrubbing() && !scrubs_later_) scrub();
     for (auto& ask : std::exchange(ask_again_, {}))

@@ -46,13 +46,18 @@ void Node::list_lease_keys(pb::LeaseTimeToLiveResponse response,
             const MvccStore& store = machine_.store();
             if (auto may = auth::may_list_keys_of(machine_.auth(), store, caller, r.id()); !may)
                 return d(may.error());
-            ResponseBudget budget(machine_.response_memory());
-            store.visit_lease_keys(r.id(), [&](std::string_view key) {
-                r.add_keys(std::string(key));
-                return budget.take(ResponseBudget::decoded_cost(key.size()));
-            });
-            if (budget.is_spent()) return d(response_too_large());
-            d(std::move(r));
+            const auto budget = std::make_shared<ResponseBudget>(machine_.response_memory());
+            auto read = [budget, out = std::move(r)](
+                            const MvccStore& of) -> base::Result<pb::LeaseTimeToLiveResponse> {
+                pb::LeaseTimeToLiveResponse whole = out;
+                of.visit_lease_keys(out.id(), [&](std::string_view key) {
+                    whole.add_keys(std::string(key));
+                    return budget->take(ResponseBudget::decoded_cost(key.size()));
+                });
+                if (budget->is_spent()) return response_too_large();
+                return whole;
+            };
+            read_store(Lane::kRead, std::move(read), paid_by(budget, std::move(d)));
         });
 }
 

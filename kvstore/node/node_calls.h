@@ -8,6 +8,14 @@
 
 namespace kvstore {
 
+// Keeps the budget's memory taken until the response has been handed on.
+template <class T>
+Done<T> paid_by(std::shared_ptr<ResponseBudget> budget, Done<T> done) {
+    return [b = std::move(budget), d = std::move(done)](base::Result<T> response) mutable {
+        d(std::move(response));
+    };
+}
+
 template <class T>
 void Node::propose(Command command, Done<T> done, const Caller& caller) {
     if (!caller.trusted) {

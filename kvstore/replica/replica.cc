@@ -242,6 +242,7 @@ void Replica::Impl::on_message(raft::Message message) {
     advance(now());
     tell_time();
     const NodeId from = message.from;
+    receivers[from].cluster_version = message.protocol;
     const raft::MessageType type = message.type;
     const std::uint64_t malformed = core->counters().malformed;
     const std::uint64_t foreign = core->counters().foreign;

@@ -123,6 +123,8 @@ struct Replica::Impl final : raft::PeerHandler {
 
     // --- snapshots and compaction (snapshots.cc)
     void send_snapshot(raft::NodeId to);
+    void stream_snapshot(raft::Message head, std::shared_ptr<SnapshotReader> reader);
+    void end_stream(raft::NodeId to, std::uint64_t number, const base::Status& status);
     void install(raft::Effects effects);
     void installed(raft::Effects effects);
     bool restores_state(const raft::Message& head) const;
@@ -141,6 +143,7 @@ struct Replica::Impl final : raft::PeerHandler {
     void on_message(raft::Message message) override;
     void on_unreachable(raft::NodeId peer) override;
     base::Status on_snapshot_begin(const raft::Message& head) override;
+    std::string snapshot_held() override;
     base::Status on_snapshot_chunk(raft::NodeId from, std::string_view chunk) override;
     base::Status on_snapshot_end(raft::NodeId from) override;
     void on_snapshot_aborted(raft::NodeId from) override;
@@ -192,6 +195,13 @@ struct Replica::Impl final : raft::PeerHandler {
     };
     std::map<raft::NodeId, Stream> streams;
     std::uint64_t last_stream = 0;
+    // What decides when and how a member gets a snapshot.
+    struct Receiver {
+        std::uint32_t cluster_version = 0;  // as it has last said
+        int failures = 0;                   // in a row
+        base::Millis next_attempt{0};
+    };
+    std::map<raft::NodeId, Receiver> receivers;
 
     std::vector<std::function<void(raft::NodeId, raft::Term)>> leader_observers;
     std::vector<std::function<void(bool, raft::Term)>> role_observers;

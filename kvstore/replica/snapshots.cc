@@ -16,36 +16,64 @@ using raft::Position;
 // ------------------------------------------------------------------ out
 
 void Replica::Impl::send_snapshot(raft::NodeId to) {
-    auto reader = machine.open_snapshot();
-    if (!reader) {
-        LOG_WARN("replica", "cannot open a snapshot for {:x}: {}", to, reader.error().message);
+    if (now() < receivers[to].next_attempt)
         return later([this, to] { core->snapshot_finished(to, {}, false); });
-    }
-    const Position position = (*reader)->position();
-    raft::Message head = core->make(raft::MessageType::kSnapshot, to);
-    head.index = position.index;
-    head.log_term = position.term;
-    head.payload = std::make_shared<const std::string>(
-        encode(raft::ConfigEntry{{}, core->log().config_at(position.index)}));
-    LOG_INFO("replica", "sending a snapshot at index {} to {:x}", position.index, to);
-    std::shared_ptr<SnapshotReader> shared = std::move(*reader);
     const std::uint64_t number = ++last_stream;
-    streams[to] = {position, number};
-    env.peers->send_snapshot(
-        std::move(head),
-        [shared, bytes = options.snapshot_chunk_bytes]() mutable { return shared->next(bytes); },
-        [this, to, position, number, weak = std::weak_ptr<bool>(alive)](base::Status status) {
-            if (weak.expired()) return;
-            if (!status)
-                LOG_WARN("replica", "the snapshot for {:x} failed: {}", to, status.error().message);
-            if (status) ++counters.snapshots_sent;
-            // What the core waits for is the stream that took this one's place.
-            const auto stream = streams.find(to);
-            if (stream == streams.end() || stream->second.number != number) return;
-            streams.erase(stream);
-            core->snapshot_finished(to, position, status.has_value());
-            pump();
-        });
+    streams[to] = {machine.applied(), number};
+    auto opened = [this, to, number, term = core->term(), weak = std::weak_ptr<bool>(alive)](
+                      base::Result<std::unique_ptr<SnapshotReader>> reader) {
+        if (weak.expired() || stopping) return;
+        const auto stream = streams.find(to);
+        if (stream == streams.end() || stream->second.number != number) return;
+        if (reader && (!core->is_leader() || core->term() != term ||
+                       (*reader)->position().index < core->log().base().index))
+            reader = base::Error(base::Code::kAborted, "it was outdated before it could be sent");
+        if (!reader)
+            return later([this, to, number, why = reader.error()] { end_stream(to, number, why); });
+        stream->second.position = (*reader)->position();
+        stream_snapshot(core->make(raft::MessageType::kSnapshot, to), std::move(*reader));
+    };
+    if (receivers[to].cluster_version < base::kVersionOfSnapshotFiles) return opened(machine.open_snapshot());
+    machine.prepare_snapshot(std::move(opened));
+}
+
+void Replica::Impl::stream_snapshot(raft::Message head, std::shared_ptr<SnapshotReader> reader) {
+    const raft::NodeId to = head.to;
+    head.index = reader->position().index;
+    head.log_term = reader->position().term;
+    head.payload = std::make_shared<const std::string>(
+        encode(raft::ConfigEntry{{}, core->log().config_at(head.index)}));
+    LOG_INFO("replica", "sending a snapshot at index {} to {:x}", head.index, to);
+    auto chunks = [r = std::move(reader), bytes = options.snapshot_chunk_bytes,
+                   is_first = true](std::string_view held) mutable -> raft::Chunk {
+        if (std::exchange(is_first, false)) r->skip(held);
+        if (!r->is_ready()) return std::optional<std::string>();
+        TRY(std::string chunk, r->next(bytes));
+        return std::optional(std::move(chunk));
+    };
+    env.peers->send_snapshot(std::move(head), std::move(chunks),
+                             [this, to, number = streams.at(to).number,
+                              weak = std::weak_ptr<bool>(alive)](const base::Status& status) {
+                                 if (weak.expired()) return;
+                                 end_stream(to, number, status);
+                                 pump();
+                             });
+}
+
+void Replica::Impl::end_stream(raft::NodeId to, std::uint64_t number, const base::Status& status) {
+    if (!status) LOG_WARN("replica", "the snapshot for {:x} failed: {}", to, status.error().message);
+    if (status) ++counters.snapshots_sent;
+    // Each attempt writes the memtable out, and a member without space fails all of them at once.
+    constexpr int kQuickAttempts = 5;
+    Receiver& receiver = receivers[to];
+    receiver.failures = status ? 0 : receiver.failures + 1;
+    if (receiver.failures >= kQuickAttempts) receiver.next_attempt = now() + base::Millis(2000);
+    // What the core waits for is the stream that took this one's place.
+    const auto stream = streams.find(to);
+    if (stream == streams.end() || stream->second.number != number) return;
+    const Position position = stream->second.position;
+    streams.erase(stream);
+    core->snapshot_finished(to, position, status.has_value());
 }
 
 // ------------------------------------------------------------------ in
@@ -67,10 +95,17 @@ base::Status Replica::Impl::on_snapshot_begin(const raft::Message& head) {
     return {};
 }
 
+std::string Replica::Impl::snapshot_held() {
+    return incoming ? incoming->writer->held() : "";
+}
+
 base::Status Replica::Impl::on_snapshot_chunk(raft::NodeId from, std::string_view chunk) {
     if (!incoming || incoming->head.from != from || installing)
         return base::Error(base::Code::kAborted, "superseded by another snapshot");
-    return incoming->writer->write(chunk);
+    const base::Status written = incoming->writer->write(chunk);
+    if (!written)
+        LOG_WARN("replica", "cannot take the snapshot from {:x}: {}", from, written.error().message);
+    return written;
 }
 
 base::Status Replica::Impl::on_snapshot_end(raft::NodeId from) {

@@ -40,8 +40,13 @@ struct ApplyContext {
 class SnapshotReader {
   public:
     virtual ~SnapshotReader() = default;
-    // The position that the copy stands for: applied() at the moment of open_snapshot().
+    // The position that the copy stands for: applied() at the moment of open_snapshot(), or at some
+    // moment during prepare_snapshot().
     virtual raft::Position position() const = 0;
+    // Before the first chunk: SnapshotWriter::held() of its receiver, which it may leave out.
+    virtual void skip(std::string_view /*held*/) {}
+    // False while next() would have to wait for another thread. It is asked again soon.
+    virtual bool is_ready() const { return true; }
     // The next chunk, at most `max_bytes`; empty at the end.
     virtual base::Result<std::string> next(std::size_t max_bytes) = 0;
 };
@@ -51,6 +56,8 @@ class SnapshotReader {
 class SnapshotWriter {
   public:
     virtual ~SnapshotWriter() = default;
+    // Describes what it has kept of earlier streams that were cut off.
+    virtual std::string held() const { return {}; }
     virtual base::Status write(std::string_view chunk) = 0;
     // Once all is written: whether it is a whole and undamaged copy, which is durable now.
     virtual base::Status seal() = 0;
@@ -89,8 +96,8 @@ class StateMachine {
     virtual bool takes_long(std::string_view /*payload*/) const { return false; }
     // Such a proposal, with an entry of its own, right after an end_of_batch(): instead of apply()
     // and end_of_batch() of that entry, off the store loop. Until `done` is called there with the
-    // output, the state is what it was, and reads go on; nothing but open_snapshot(), sync() and
-    // begin_install() is called here.
+    // output, the state is what it was, and reads go on; nothing but open_snapshot(),
+    // prepare_snapshot(), sync() and begin_install() is called here.
     virtual void apply_aside(const ApplyContext& /*context*/, std::string_view /*payload*/,
                              base::UniqueFunction<void(ApplyResult)> /*done*/) {}
 
@@ -110,6 +117,10 @@ class StateMachine {
     virtual void sync(base::UniqueFunction<void(base::Result<raft::Position>)> done) = 0;
 
     virtual base::Result<std::unique_ptr<SnapshotReader>> open_snapshot() = 0;
+    // The same for a member of this release, in a form that may take a while to prepare. Calls
+    // `done` on the store loop, perhaps before it returns.
+    using OnSnapshot = base::UniqueFunction<void(base::Result<std::unique_ptr<SnapshotReader>>)>;
+    virtual void prepare_snapshot(OnSnapshot done) { done(open_snapshot()); }
     // How many bytes that would be, about.
     virtual std::uint64_t snapshot_bytes() const { return 0; }
     // A second install while one is open: the replica destroys the first before.

@@ -14,6 +14,26 @@ namespace {
 
 using Exported = base::Result<SnapshotExport::File>;
 
+base::Awaitable<void> send_file(Node* node, std::shared_ptr<net::GrpcStream> stream,
+                                std::shared_ptr<SnapshotExport::File> exported) {
+    constexpr std::uint64_t kBlob = 64 << 10;
+    for (std::uint64_t at = 0; at < exported->bytes;) {
+        auto blob = exported->file->read(at, std::min(kBlob, exported->bytes - at));
+        if (!blob) co_return stream->finish(blob.error());
+        at += blob->size();
+        pb::SnapshotResponse response;
+        node->fill_header(response.mutable_header());
+        response.set_remaining_bytes(exported->bytes - at);
+        response.set_blob(std::move(*blob));
+        response.set_version(std::string(Node::kEtcdVersion));
+        if (auto sent = stream->write_frame(net::share(framed(response))); !sent)
+            co_return stream->finish(sent.error());
+        if (stream->queued_bytes() > (1 << 20))
+            if (auto drained = co_await stream->drained(256 << 10); !drained) co_return;
+    }
+    stream->finish();
+}
+
 base::Awaitable<void> snapshot(Node* node, std::shared_ptr<Gate> gate, EtcdServiceOptions options,
                                std::shared_ptr<net::GrpcStream> stream) {
     auto caller = co_await gate->caller(stream);
@@ -35,22 +55,11 @@ base::Awaitable<void> snapshot(Node* node, std::shared_ptr<Gate> gate, EtcdServi
     auto exported = co_await base::suspend<Exported>(std::move(start));
     source.reset();
     if (!exported) co_return stream->finish(exported.error());
-    constexpr std::uint64_t kBlob = 64 << 10;
-    for (std::uint64_t at = 0; at < exported->bytes;) {
-        auto blob = exported->file->read(at, std::min(kBlob, exported->bytes - at));
-        if (!blob) co_return stream->finish(blob.error());
-        at += blob->size();
-        pb::SnapshotResponse response;
-        node->fill_header(response.mutable_header());
-        response.set_remaining_bytes(exported->bytes - at);
-        response.set_blob(std::move(*blob));
-        response.set_version(std::string(Node::kEtcdVersion));
-        if (auto sent = stream->write_frame(net::share(framed(response))); !sent)
-            co_return stream->finish(sent.error());
-        if (stream->queued_bytes() > (1 << 20))
-            if (auto drained = co_await stream->drained(256 << 10); !drained) co_return;
-    }
-    stream->finish();
+    auto file = std::make_shared<SnapshotExport::File>(std::move(*exported));
+    co_await send_file(node, stream, file);
+    // Freeing gigabytes takes seconds.
+    node->machine().in_background(
+        Lane::kLong, [last = std::move(file)] { last->file.reset(); }, [] {});
 }
 
 }  // namespace

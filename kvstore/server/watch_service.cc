@@ -23,6 +23,7 @@ constexpr std::size_t kHighWater = 1 << 20;
 constexpr std::size_t kLowWater = 256 << 10;
 // What one response may hold of a watch that allows fragments.
 constexpr std::size_t kFragmentBytes = 1536 << 10;
+constexpr std::size_t kMaxHeldBytes = 16 << 20;
 constexpr std::size_t kShareBytes = 4 << 10;
 constexpr std::size_t kFlushBytes = 64 << 10;
 
@@ -120,7 +121,7 @@ class WatchSession final : public WatchSink, public std::enable_shared_from_this
     }
 
     bool ready() const override {
-        return !has_failed_ && stream_->queued_bytes() + buffer_.size() < kHighWater;
+        return !large_ && takes_more();
     }
 
     void deliver(std::int64_t id, const WatchBatchPtr& batch) override {
@@ -148,6 +149,11 @@ class WatchSession final : public WatchSink, public std::enable_shared_from_this
         if (!ready()) wait_until_drained();
     }
 
+    void deliver_large(std::int64_t id, const RevisionReader& events) override {
+        large_ = std::make_unique<LargeRevision>(LargeRevision{id, events});
+        send_large_soon();
+    }
+
     void compacted(std::int64_t id, std::int64_t revision) override {
         if (watches_.erase(id) == 0) return;
         pb::WatchResponse response;
@@ -167,6 +173,56 @@ class WatchSession final : public WatchSink, public std::enable_shared_from_this
         bool told_since_tick = true;
         std::int64_t start_revision = 0;
     };
+
+    // etcd's client drops the fragments of a revision if any other response comes between them.
+    struct LargeRevision {
+        std::int64_t id = 0;
+        RevisionReader events;
+        bool has_begun = false;
+        std::string held{};  // other responses, which follow its last fragment
+    };
+
+    bool takes_more() const {
+        return !has_failed_ && stream_->queued_bytes() + buffer_.size() < kHighWater;
+    }
+
+    void send_large_soon() {
+        if (!takes_more()) return wait_until_drained();
+        loop_.post([self = shared_from_this()] { self->send_large(); });
+    }
+
+    void send_large() {
+        if (!large_ || ended_) return;
+        const std::int64_t id = large_->id;
+        // A watch that is canceled needs no last fragment.
+        const auto watch = watches_.find(id);
+        if (watch == watches_.end()) return end_large();
+        const auto events = large_->events.next(kFragmentBytes);
+        if (!events) {
+            node_.hub().remove(watch->second.hub_id);
+            compacted(id, node_.store().compacted_revision());
+            return end_large();
+        }
+        const bool is_last = large_->events.is_through();
+        std::string bytes;
+        for (const Event& event : *events)
+            append_event(&bytes, event, watch->second.previous);
+        if (!bytes.empty() || (is_last && large_->has_begun)) {
+            large_->has_begun = true;
+            append_head(id, large_->events.revision(), bytes.size(), !is_last);
+            buffer_ += bytes;
+            flush_later();
+        }
+        if (is_last) return end_large();
+        send_large_soon();
+    }
+
+    void end_large() {
+        buffer_ += std::exchange(large_, nullptr)->held;
+        flush_later();
+        if (takes_more()) return node_.pump();
+        wait_until_drained();
+    }
 
     // It has been told everything up to the store's revision. Of a watch that begins later that
     // says nothing: a client would go on from there (etcd #20221).
@@ -259,6 +315,7 @@ class WatchSession final : public WatchSink, public std::enable_shared_from_this
         watch.range_end = request.range_end();
         watch.start_revision = request.start_revision();
         watch.previous = request.prev_kv();
+        watch.fragment = request.fragment();
         watch.tag = id;
         for (const int filter : request.filters()) {
             watch.no_put = watch.no_put || filter == pb::WatchCreateRequest::NOPUT;
@@ -281,6 +338,8 @@ class WatchSession final : public WatchSink, public std::enable_shared_from_this
         if (it == watches_.end()) return;
         node_.hub().remove(it->second.hub_id);
         watches_.erase(it);
+        // Its ID may be used again at once.
+        if (large_ && large_->id == id) large_->id = -1;
         pb::WatchResponse response;
         node_.fill_header(response.mutable_header());
         response.set_watch_id(id);
@@ -352,10 +411,13 @@ class WatchSession final : public WatchSink, public std::enable_shared_from_this
     }
 
     void send(const pb::WatchResponse& response) {
-        const std::size_t begin = buffer_.size();
-        buffer_.append(net::kGrpcPrefix, '\0');
-        (void)response.AppendToString(&buffer_);  // it fails only above 2 GiB
-        net::grpc_write_prefix(&buffer_[begin], buffer_.size() - begin - net::kGrpcPrefix);
+        std::string& out = large_ ? large_->held : buffer_;
+        const std::size_t begin = out.size();
+        out.append(net::kGrpcPrefix, '\0');
+        (void)response.AppendToString(&out);  // it fails only above 2 GiB
+        net::grpc_write_prefix(&out[begin], out.size() - begin - net::kGrpcPrefix);
+        if (large_ && out.size() > kMaxHeldBytes)
+            return fail(base::unavailable("etcdserver: the client reads this stream too slowly"));
         flush_later();
     }
 
@@ -424,7 +486,9 @@ class WatchSession final : public WatchSink, public std::enable_shared_from_this
     static base::Awaitable<void> drain(std::shared_ptr<WatchSession> self) {
         auto drained = co_await self->stream_->drained(kLowWater);
         self->waiting_ = false;
-        if (drained) self->node_.pump();
+        if (!drained) co_return;
+        if (self->large_) co_return self->send_large();
+        self->node_.pump();
     }
 
     Counted counted_;
@@ -437,6 +501,7 @@ class WatchSession final : public WatchSink, public std::enable_shared_from_this
     base::Timer progress_;
     base::Millis leaderless_{0};
     boost::unordered_flat_map<std::int64_t, Watch> watches_;
+    std::unique_ptr<LargeRevision> large_;  // that is being sent
     std::string buffer_;  // answers of this turn of the loop
     bool flush_posted_ = false;
     std::string header_;

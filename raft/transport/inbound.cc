@@ -204,7 +204,7 @@ base::Status Inbound::on_snapshot_head(std::string_view body) {
     auto& stream = owner_->receiving[from_];
     stream = std::make_unique<Receiving>(owner_->loop, stream_);
     stream->on = weak_from_this();
-    tell_taken(0);
+    tell_taken(0, head->protocol < base::kVersionOfSnapshotFiles ? "" : owner_->handler->snapshot_held());
     return {};
 }
 
@@ -232,9 +232,10 @@ void Inbound::refuse_snapshot(const base::Status& status) {
     answer_snapshot(status);
 }
 
-void Inbound::tell_taken(std::uint64_t chunks) {
+void Inbound::tell_taken(std::uint64_t chunks, std::string_view held) {
     std::string body;
     base::append_le(&body, chunks);
+    body += held;
     append_frame(&out_, FrameKind::kSnapshotTaken, body);
     if (transport_) transport_->want_flush();
 }

@@ -4,6 +4,7 @@
 // is used and calls back on the store loop.
 
 #include <chrono>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -37,13 +38,17 @@ class PeerHandler {
     // delivered any more. Its chunks come in order, each once. `head` is the kSnapshot message to
     // step once the stream is complete. An error refuses or ends the stream.
     virtual base::Status on_snapshot_begin(const Message& head) = 0;
+    // Right after that: what it has kept of earlier streams, for the sender's ChunkSource.
+    virtual std::string snapshot_held() { return {}; }
     virtual base::Status on_snapshot_chunk(NodeId from, std::string_view chunk) = 0;
     virtual base::Status on_snapshot_end(NodeId from) = 0;
     virtual void on_snapshot_aborted(NodeId from) = 0;
 };
 
-// Gives the next chunk of a snapshot; empty at the end.
-using ChunkSource = base::UniqueFunction<base::Result<std::string>()>;
+// Of a snapshot. Empty at the end, and nullopt if it is to be asked for again in a moment.
+using Chunk = base::Result<std::optional<std::string>>;
+// `held` is the receiver's snapshot_held().
+using ChunkSource = base::UniqueFunction<Chunk(std::string_view held)>;
 
 class Peers {
   public:

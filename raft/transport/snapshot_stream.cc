@@ -8,7 +8,10 @@
 namespace raft {
 namespace {
 constexpr base::Millis kRetry{500};
+constexpr base::Millis kAskAgain{1};
 constexpr std::size_t kMostKept = 16U << 20U;
+// A short chunk may make the receiver verify a whole table.
+constexpr std::size_t kMostKeptChunks = 64;
 }  // namespace
 
 using SnapshotSender = TcpPeers::Impl::SnapshotSender;
@@ -21,7 +24,8 @@ SnapshotSender::SnapshotSender(std::shared_ptr<Impl> owner, Message head, ChunkS
       done_(std::move(done)),
       id_(base::entropy64() | 1U),
       timer_(owner_->loop),
-      patience_(owner_->loop) {}
+      patience_(owner_->loop),
+      unready_(owner_->loop) {}
 
 void SnapshotSender::start() {
     be_patient();
@@ -78,6 +82,7 @@ void SnapshotSender::finish(base::Status status) {
     auto self = shared_from_this();
     timer_.cancel();
     patience_.cancel();
+    unready_.cancel();
     if (attempt_) attempt_->cancel();
     attempt_.reset();
     if (auto transport = std::move(transport_)) transport->abort();
@@ -106,22 +111,29 @@ void SnapshotSender::fill(std::string* out) {
 
 bool SnapshotSender::may_send() const {
     if (!welcome_ || end_sent_ || !chunks_) return false;
-    return next_ < first_ + kept_.size() || all_read_ || kept_bytes_ < kMostKept;
+    return next_ < first_ + kept_.size() || all_read_ || (kept_bytes_ < kMostKept && kept_.size() < kMostKeptChunks);
 }
 
-// False when there is no going on.
+// False when there is no going on now.
 bool SnapshotSender::read_on() {
-    auto chunk = chunks_();
+    auto chunk = chunks_(held_);
     if (!chunk) {
         owner_->loop.post(
             [self = shared_from_this(), error = chunk.error()] { self->finish(error); });
         chunks_ = nullptr;
         return false;
     }
-    all_read_ = chunk->empty();
+    std::optional<std::string>& bytes = *chunk;
+    if (!bytes) {
+        unready_.after(kAskAgain, [this] {
+            if (transport_) transport_->want_flush();
+        });
+        return false;
+    }
+    all_read_ = bytes->empty();
     if (all_read_) return true;
-    kept_bytes_ += chunk->size();
-    kept_.push_back(std::move(*chunk));
+    kept_bytes_ += bytes->size();
+    kept_.push_back(std::move(*bytes));
     return true;
 }
 
@@ -132,8 +144,9 @@ void SnapshotSender::on_written() {
 }
 
 base::Status SnapshotSender::on_taken(std::string_view body) {
-    if (body.size() != sizeof(std::uint64_t)) return base::invalid_argument("malformed frame");
+    if (body.size() < sizeof(std::uint64_t)) return base::invalid_argument("malformed frame");
     const auto taken = base::load_le<std::uint64_t>(body.data());
+    if (body.size() > sizeof taken) held_ = body.substr(sizeof taken);
     const std::uint64_t most = welcome_ ? next_ : first_ + kept_.size();
     if (taken < first_ || taken > most)
         return base::Error(

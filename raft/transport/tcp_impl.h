@@ -166,7 +166,7 @@ class TcpPeers::Impl::Inbound final : public net::TransportOwner,
     base::Status on_snapshot_frame(FrameKind kind, std::string_view body);
     void refuse_snapshot(const base::Status& status);
     void answer_snapshot(const base::Status& status);
-    void tell_taken(std::uint64_t chunks);
+    void tell_taken(std::uint64_t chunks, std::string_view held = {});
     void answer_ping();
     base::Status close_after_response();
     // The stream that this connection carries; null once it is over.
@@ -216,6 +216,7 @@ class TcpPeers::Impl::SnapshotSender final : public net::TransportOwner,
     std::shared_ptr<Impl> owner_;
     Message head_;
     ChunkSource chunks_;
+    std::string held_;
     base::UniqueFunction<void(base::Status)> done_;
     const std::uint64_t id_;
     // Read, and not known to be taken; the first one's number, and that of the next to send.
@@ -234,6 +235,7 @@ class TcpPeers::Impl::SnapshotSender final : public net::TransportOwner,
     std::size_t attempts_ = 0;
     base::Timer timer_;
     base::Timer patience_;
+    base::Timer unready_;  // until the chunks are asked again
 };
 
 template <class F>

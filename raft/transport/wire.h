@@ -26,7 +26,9 @@ enum class FrameKind : std::uint8_t {
     kSnapshotChunk = 4,  // bytes of it
     kSnapshotEnd = 5,    // all sent
     kSnapshotDone = 6,   // the receiver's answer; empty, or an error text
-    kSnapshotTaken = 7,  // u64: so many chunks the receiver has; the answer to the head, too
+    // u64: so many chunks the receiver has. The answer to the head too, and then followed by what
+    // it has kept of earlier streams.
+    kSnapshotTaken = 7,
     // Whoever made the connection asks whether it still leads somewhere, and the answer. The
     // first answer comes unasked, to a Hello that says that it will be understood; without it
     // nothing is asked, for the other side may be older than these two.

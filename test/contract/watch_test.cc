@@ -123,6 +123,49 @@ TEST_F(Watch, FragmentsTogetherAreTheRevision) {
     EXPECT_EQ(events, 120);
 }
 
+// etcd's client drops the fragments that it has if a response of another watch comes between them.
+TEST_F(Watch, NothingComesBetweenTheFragmentsOfALargeDeletion) {
+    constexpr int kKeys = 24'000;
+    for (int first = 0; first < kKeys; first += 120) {
+        pb::TxnRequest request;
+        for (int i = first; i < first + 120; ++i) {
+            auto* p = request.add_success()->mutable_request_put();
+            p->set_key(key("d/" + std::to_string(100'000 + i)));
+            p->set_value(std::string(300, 'v'));
+        }
+        ASSERT_EQ(error_of(call<pb::TxnResponse>("KV/Txn", request)), "OK");
+    }
+    WatchStream w;
+    pb::WatchCreateRequest create;
+    create.set_key(key("d/"));
+    create.set_range_end(key("d0"));
+    create.set_fragment(true);
+    create.set_prev_kv(true);
+    w.create(create);
+    const std::int64_t large = w.next().watch_id();
+    w.create(key("other"));
+    EXPECT_TRUE(w.next().created());
+    pb::DeleteRangeRequest deletion;
+    deletion.set_key(create.key());
+    deletion.set_range_end(create.range_end());
+    ASSERT_EQ(error_of(call<pb::DeleteRangeResponse>("KV/DeleteRange", deletion)), "OK");
+    auto response = w.next();
+    put("other", "1");
+    w.create(key("third"));
+    int events = 0;
+    for (;; response = w.next()) {
+        ASSERT_EQ(response.watch_id(), large);
+        for (const auto& event : response.events())
+            ASSERT_EQ(event.prev_kv().key(), key("d/" + std::to_string(100'000 + events++)));
+        if (!response.fragment()) break;
+    }
+    EXPECT_EQ(events, kKeys);
+    const auto a = w.next();
+    const auto b = w.next();
+    EXPECT_NE(a.created(), b.created());
+    EXPECT_EQ(a.events_size() + b.events_size(), 1);
+}
+
 TEST_F(Watch, FiltersLeaveOutPutsOrDeletes) {
     for (const auto filter : {pb::WatchCreateRequest::NOPUT, pb::WatchCreateRequest::NODELETE}) {
         WatchStream w;

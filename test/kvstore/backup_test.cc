@@ -9,6 +9,7 @@
 
 #include "kvstore/backup/bolt_file.h"
 #include "kvstore/backup/bolt_writer.h"
+#include "kvstore/backup/bulk_load.h"
 #include "kvstore/backup/snapshot_export.h"
 #include "kvstore/backup/snapshot_file.h"
 #include "kvstore/backup/snapshot_series.h"
@@ -235,6 +236,41 @@ TEST_F(SnapshotExportTest, AStoreThatIsMadeOfItIsTheSame) {
         other.reset();
         std::filesystem::remove_all(options.directory);
     }
+}
+
+TEST_F(SnapshotExportTest, ABulkLoadWritesWhatTakingEachVersionWould) {
+    base::Random random(1);
+    ASSERT_TRUE(store_->lease_grant(7, 60));
+    for (int i = 0; i < 2000; ++i) {
+        const std::string key = std::string("k\0", 1 + random.below(2)) + std::to_string(random.below(90));
+        if (random.chance(1, 8))
+            del(key, random.chance(1, 2) ? key + "5" : "");
+        else
+            put(key, std::string(random.chance(1, 5) ? 3000 : 3, 'v'), random.chance(1, 3) ? 7 : 0);
+        if (random.chance(1, 50)) put_three(std::to_string(i));
+    }
+    ASSERT_TRUE(store_->compact(700));
+    save();
+    EXPECT_EQ(summary().keys, store_->keys());
+    const auto records = [](const std::function<void(Database&)>& fill) {
+        const std::string directory = temporary_path();
+        std::map<std::string, std::string> out;
+        {
+            const auto db = Database::open({.directory = directory}).value();
+            fill(*db);
+            const auto cursor = db->cursor();
+            for (cursor->seek(""); cursor->valid(); cursor->next())
+                out.emplace(cursor->key(), cursor->value());
+        }
+        std::filesystem::remove_all(directory);
+        return out;
+    };
+    const auto loaded =
+        records([&](Database& db) { EXPECT_EQ(load_versions(*file(), db).value(), store_->keys()); });
+    EXPECT_TRUE(loaded == records([&](Database& db) {
+                    MvccStore copy(db);
+                    load_into(copy);
+                }));
 }
 
 TEST_F(SnapshotExportTest, ItIsMadeWithRestsWhileOthersWrite) {

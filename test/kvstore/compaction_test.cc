@@ -76,16 +76,11 @@ TEST_F(MvccTest, LargeValuesLieInTheOrderOfRevisions) {
         EXPECT_EQ(show("a", "", 6), "a=" + large + "@3");
         EXPECT_EQ(show("c", "", 8), "c=" + large + "@8");
     }
-    MvccStore::HistoryRequest all;
-    all.from = 2;
-    all.to = 8;
-    all.with_previous = true;
-    std::int64_t next = 0;
     std::vector<std::string> values, previous;
-    for (const auto& revision : store_->history(all, &next)) {
-        values.push_back(value_of(revision.events[0].record));
-        previous.push_back(value_of(revision.events[0].previous));
-        EXPECT_EQ(RecordView::parse(revision.events[0].record)->key, revision.events[0].key);
+    for (const Event& event : history(2)) {
+        values.push_back(value_of(event.record));
+        previous.push_back(value_of(event.previous));
+        EXPECT_EQ(RecordView::parse(event.record)->key, event.key);
     }
     EXPECT_EQ(values, (std::vector{large, large, small, small, large, std::string(), large}));
     EXPECT_EQ(previous, (std::vector{std::string(), std::string(), std::string(), large, small,
@@ -118,16 +113,10 @@ TEST_F(MvccTest, ADeleteAtTheCompactedRevisionIsStillInHistory) {
     ASSERT_TRUE(store_->compact(3));
     while (store_->scrub(100)) {
     }
-    MvccStore::HistoryRequest request;
-    request.from = 3;
-    request.to = 3;
-    request.with_previous = true;
-    std::int64_t next = 0;
-    auto got = store_->history(request, &next);
+    const auto got = history(3);
     ASSERT_EQ(got.size(), 1U);
-    EXPECT_TRUE(got[0].events[0].is_delete);
-    EXPECT_EQ(got[0].events[0].previous, "");  // compacted
-    EXPECT_EQ(next, 4);
+    EXPECT_TRUE(got[0].is_delete);
+    EXPECT_EQ(got[0].previous, "");  // compacted
     EXPECT_EQ(store_->version("a", 2), "");
 }
 

@@ -115,11 +115,13 @@ TEST_F(MvccTest, ADeletionThatWasCutOffIsTakenBack) {
 TEST_F(MvccTest, AnUnfinishedDeletionOfWhatIsNotThereIsDamage) {
     put("a", "1");
     db_->put(schema::revision_key(3), schema::encode_change({true, 2, "a"}));
+    db_->commit();
     ASSERT_TRUE(undo_unfinished(*db_, 2));
     EXPECT_EQ(show("a"), "a=1@2");
     for (const schema::Change& change : {schema::Change{true, 1, "a"}, schema::Change{true, 0, "b"},
                                          schema::Change{false, 2, "a"}}) {
         db_->put(schema::revision_key(3), schema::encode_change(change));
+        db_->commit();
         const auto done = undo_unfinished(*db_, 2);
         ASSERT_FALSE(done);
         EXPECT_EQ(done.error().code, base::Code::kDataLoss);

@@ -100,6 +100,29 @@ TEST_F(KeyCountsTest, ATransactionCountsItsOwnWritesAndLeavesNoTallyOfThem) {
     EXPECT_EQ(count_from(0).keys, 1002);
 }
 
+TEST_F(KeyCountsTest, ATransactionCountsAnEarlierRevisionWithoutItsOwnWrites) {
+    fill(1000, 1);
+    const auto response = store_->txn(txn(R"(
+        success { request_put { key: "k00900a" } }
+        success { request_range { key: "k" range_end: "l" count_only: true revision: 1001 } })"));
+    EXPECT_EQ(response->responses(1).response_range().count(), 1000);
+}
+
+TEST_F(KeyCountsTest, LongKeysThinATallyButDoNotLoseIt) {
+    const std::string shared(60'000, 'k');
+    constexpr int kKeys = 6000;
+    for (int i = 0; i < kKeys; ++i) {
+        db_->put(schema::current_key(shared + key_of(i)), "");
+        db_->commit();
+    }
+    for (const int from : {0, 1, 3000, 5999}) {
+        const auto count =
+            db_->key_counts().count(*db_, schema::KeyInterval::of(shared + key_of(from), "l"), 0);
+        EXPECT_EQ(count.keys, kKeys - from);
+        EXPECT_LE(count.visited, from == 0 ? kKeys : 4 * KeyCounts::kKeysPerMark);
+    }
+}
+
 TEST_F(KeyCountsTest, RangesAreCountedExactlyAtEveryRevision) {
     constexpr int kSpan = 4000;
     base::Random random(5);

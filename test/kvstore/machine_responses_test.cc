@@ -105,7 +105,8 @@ TEST_F(MachineResponses, AnEncodedRangeStopsAtTheBudget) {
     RangeReader reader(machine_->shared_database(),
                        {.interval = schema::KeyInterval::of("k", "l"),
                         .budget = std::make_shared<ResponseBudget>(machine_->response_memory())});
-    EXPECT_FALSE(reader.step(kKeys + 1));
+    while (reader.step(kKeys + 1)) {
+    }
     EXPECT_TRUE(reader.is_over_budget());
     EXPECT_LT(reader.held_bytes(), kLimitBytes + kValueBytes);
 }

@@ -86,6 +86,17 @@ class MvccTest : public testing::Test {
         return text;
     }
 
+    // All events from that revision on, with what they have replaced.
+    std::vector<Event> history(std::int64_t from) {
+        std::vector<Event> out;
+        store_->visit_changes({from, 0}, [&](schema::RevisionKey at, const schema::Change& change) {
+            const Event& event = out.emplace_back(store_->event_of(at.revision, change));
+            event.previous = store_->previous_of(at.revision, event, store_->compacted_revision());
+            return true;
+        });
+        return out;
+    }
+
     std::filesystem::path directory_;
     RestingEnv env_;
     std::shared_ptr<Database> db_;

@@ -387,15 +387,9 @@ TEST_F(MvccTest, HistoryTellsWhatWasReplaced) {
     put("a", "3");
     del("b");
     put("b", "2");  // 7
-    MvccStore::HistoryRequest all;
-    all.from = 2;
-    all.to = 7;
-    all.with_previous = true;
-    std::int64_t next = 0;
     std::string seen;
-    for (const auto& revision : store_->history(all, &next))
-        for (const Event& e : revision.events)
-            seen += e.key + value_of(e.record) + "<" + value_of(e.previous) + " ";
+    for (const Event& e : history(2))
+        seen += e.key + value_of(e.record) + "<" + value_of(e.previous) + " ";
     EXPECT_EQ(seen, "a1< a2<1 b1< a3<2 b<1 b2< ");
 }
 
@@ -405,27 +399,27 @@ TEST_F(MvccTest, WhatChangesManyKeysIsKnownBefore) {
         put("k" + std::to_string(i), "v", i < 3 ? 7 : 0);
     Command command;
     command.mutable_delete_range()->set_key("k0");
-    EXPECT_FALSE(store_->changes_more_than(command, 0));  // one key
+    EXPECT_FALSE(store_->touches_more_than(command, 0));  // one key
     command.mutable_delete_range()->set_range_end("k4");
-    EXPECT_TRUE(store_->changes_more_than(command, 3));
-    EXPECT_FALSE(store_->changes_more_than(command, 4));
+    EXPECT_TRUE(store_->touches_more_than(command, 3));
+    EXPECT_FALSE(store_->touches_more_than(command, 4));
     command.mutable_lease_revoke()->set_id(7);
-    EXPECT_TRUE(store_->changes_more_than(command, 2));
-    EXPECT_FALSE(store_->changes_more_than(command, 3));
+    EXPECT_TRUE(store_->touches_more_than(command, 2));
+    EXPECT_FALSE(store_->touches_more_than(command, 3));
     auto* txn = command.mutable_txn()->add_failure()->mutable_request_txn();
     for (const char* end : {"k2", "k9"}) {
         auto* erase = txn->add_success()->mutable_request_delete_range();
         erase->set_key("k0");
         erase->set_range_end(end);
     }
-    EXPECT_TRUE(store_->changes_more_than(command, 6));
-    EXPECT_FALSE(store_->changes_more_than(command, 7));
+    EXPECT_TRUE(store_->touches_more_than(command, 6));
+    EXPECT_FALSE(store_->touches_more_than(command, 7));
     for (int i = 0; i < 10; ++i)
         txn->add_success()->mutable_request_put()->set_key("new" + std::to_string(i));
-    EXPECT_TRUE(store_->changes_more_than(command, 16));
-    EXPECT_FALSE(store_->changes_more_than(command, 17));
+    EXPECT_TRUE(store_->touches_more_than(command, 16));
+    EXPECT_FALSE(store_->touches_more_than(command, 17));
     command.mutable_put()->set_key("k0");
-    EXPECT_FALSE(store_->changes_more_than(command, 0));
+    EXPECT_FALSE(store_->touches_more_than(command, 0));
 }
 
 // A block that is damaged on disk ends the process; it is never a shorter answer.

@@ -12,6 +12,7 @@
 #include "base/log.h"
 #include "base/random.h"
 #include "kvstore/node/node.h"
+#include "test/kvstore/world_time.h"
 #include "test/sim/sim_disk.h"
 #include "test/sim/sim_net.h"
 
@@ -21,47 +22,6 @@ namespace {
 namespace pb = etcdserverpb;
 using sim::kMilli;
 using sim::kSecond;
-using Callback = base::UniqueFunction<void()>;
-
-class WorldTimer final : public Timers::Timer {
-  public:
-    explicit WorldTimer(sim::World& world) : world_(world) {}
-    void after(base::Millis delay, Callback f) override { set(delay, std::move(f), false); }
-    void every(base::Millis period, Callback f) override { set(period, std::move(f), true); }
-    void cancel() { callback_.reset(); }
-
-  private:
-    void set(base::Millis delay, Callback f, bool repeats) {
-        callback_ = std::make_shared<Callback>(std::move(f));
-        wait(static_cast<sim::Micros>(delay.count()) * kMilli, repeats);
-    }
-    void wait(sim::Micros delay, bool repeats) {
-        world_.after(delay, [this, delay, repeats, weak = std::weak_ptr(callback_)] {
-            const auto f = weak.lock();
-            if (!f) return;
-            if (repeats) wait(delay, true);
-            (*f)();
-        });
-    }
-
-    sim::World& world_;
-    std::shared_ptr<Callback> callback_;
-};
-
-class WorldTime final : public Timers, public Clock {
-  public:
-    explicit WorldTime(sim::World& world) : world_(world), timer_(world) {}
-    void post(Callback f) override { world_.after(1, std::move(f)); }
-    std::unique_ptr<Timer> make_timer() override { return std::make_unique<WorldTimer>(world_); }
-    base::Millis now() const override { return base::Millis(world_.now() / kMilli); }
-    void every(base::Millis period, Callback f) override { timer_.every(period, std::move(f)); }
-    void cancel() override { timer_.cancel(); }
-    void defer(Callback f) override { post(std::move(f)); }
-
-  private:
-    sim::World& world_;
-    WorldTimer timer_;
-};
 
 struct TestMember {
     TestMember(sim::World& world, sim::SimNet& net, raft::NodeId id, const std::string& directory)

@@ -19,7 +19,11 @@ class WatchHubTest : public MvccTest {
             }
             last_revision = batch->revision;
         }
+        void deliver_large(std::int64_t, const RevisionReader& events) override {
+            large.emplace(events);
+        }
         void compacted(std::int64_t, std::int64_t at) override { compacted_at = at; }
+        std::optional<RevisionReader> large;
         bool is_ready = true;
         bool distinct = true;  // it is one watcher's only
         std::string text;
@@ -64,7 +68,7 @@ TEST_F(WatchHubTest, SyncedWatchersGetWhatTheirKeysAndRangesTouch) {
 }
 
 TEST_F(WatchHubTest, ARevisionWithTooManyPreviousBytesCancelsOnlyTheWatchersThatWantThem) {
-    hub_.max_previous_bytes = 2500;
+    hub_.max_revision_bytes = 2500;
     for (const char* key : {"a", "b", "c", "d", "e"})
         put(key, std::string(1000, 'x'));
     events_.clear();
@@ -132,6 +136,7 @@ TEST_F(WatchHubTest, ASliceOfPumpIsBounded) {
         watch(&past, "k" + std::to_string(i), "", 2);
     past.distinct = false;
     events_.clear();
+    hub_.slice = 40;
     EXPECT_TRUE(hub_.pump());
     EXPECT_GT(hub_.behind(), 50U);
     pump();
@@ -253,6 +258,116 @@ TEST_F(WatchHubTest, EveryoneGetsEveryChangeOnceAndInOrder) {
     }
 }
 
+TEST_F(WatchHubTest, WatchersOfOtherKeysAndRevisionsShareAScan) {
+    for (int i = 0; i < 40'000; ++i)
+        put("other", "1");
+    std::array<Sink, 200> sinks;
+    for (std::size_t i = 0; i < sinks.size(); ++i) {
+        put("k" + std::to_string(i), "1");
+        watch(&sinks[i], "k" + std::to_string(i), "", static_cast<std::int64_t>(2 + (i * 200)));
+    }
+    pump();
+    for (std::size_t i = 0; i < sinks.size(); ++i)
+        EXPECT_EQ(sinks[i].text, "+k" + std::to_string(i));
+    EXPECT_LE(hub_.history_reads(), 10U);
+}
+
+TEST_F(WatchHubTest, AWatcherThatIsALittleBehindDoesNotWaitForOneThatIsFarBehind) {
+    for (int i = 0; i < 40'000; ++i)
+        put("other", "1");
+    Sink far, near;
+    const auto far_id = watch(&far, "k", "", 2);
+    watch(&near, "k", "", put("k", "1"));
+    EXPECT_TRUE(hub_.pump() && hub_.pump());
+    EXPECT_EQ(near.text, "+k");
+    EXPECT_FALSE(hub_.synced(far_id));
+}
+
+TEST_F(WatchHubTest, ALargeRevisionIsReadInSlicesAndHeldOnlyForWhoNeedsItWhole) {
+    constexpr int kKeys = 25'000;
+    for (int i = 0; i < kKeys; ++i)
+        put("k" + std::to_string(100'000 + i), "1");
+    del("k", "l");
+    const std::int64_t deletion = store_->revision();
+    put("k", "after");
+    Sink whole, pieces, few, gone;
+    watch(&whole, "k", "l", deletion);
+    hub_.add({.fragment = true, .start_revision = deletion, .key = "k", .range_end = "l"}, &pieces);
+    hub_.add({.fragment = true, .start_revision = deletion, .key = "k124999"}, &few);
+    const auto gone_id = watch(&gone, "k", "m", deletion);
+    EXPECT_TRUE(hub_.pump());
+    EXPECT_EQ(whole.text, "");
+    hub_.remove(gone_id);
+    pump();
+    EXPECT_EQ(std::ranges::count(whole.text, '!'), kKeys);
+    EXPECT_TRUE(whole.text.ends_with("-k124999! +k"));
+    EXPECT_TRUE(few.text.starts_with("-k124999"));
+    EXPECT_EQ(pieces.text, "+k");
+    ASSERT_TRUE(pieces.large.has_value());
+    RevisionReader reader = pieces.large.value_or(RevisionReader(*store_, {}));
+    RevisionReader late = reader;
+    int events = 0;
+    while (!reader.is_through())
+        for (const Event& event : std::vector(reader.next(10'000).value()))
+            ASSERT_EQ(event.key, "k" + std::to_string(100'000 + events++));
+    EXPECT_EQ(events, kKeys);
+    ASSERT_TRUE(store_->compact(store_->revision()));
+    EXPECT_FALSE(late.next(10'000));
+}
+
+TEST_F(WatchHubTest, EventsThatAFilterExcludesDoNotMakeARevisionTooLarge) {
+    hub_.max_plain_revision_bytes = 2500;
+    for (int i = 0; i < 100; ++i)
+        put("k" + std::to_string(i), "1");
+    del("k", "l");
+    Sink puts, all;
+    hub_.add({.start_revision = store_->revision(), .key = "k", .range_end = "l"}, &all);
+    hub_.add({.no_delete = true, .start_revision = store_->revision(), .key = "k", .range_end = "l"}, &puts);
+    put("k", "1");
+    pump();
+    EXPECT_EQ(puts.text, "+k");
+    EXPECT_EQ(all.compacted_at, store_->revision());
+}
+
+TEST_F(WatchHubTest, WhoWasSyncedGetsARevisionThatWasNotNotifiedUntilTheScrubBegins) {
+    put("a", "1");
+    Sink hit, idle, stuck, late;
+    watch(&hit, "a");
+    watch(&idle, "idle");
+    watch(&stuck, "a");
+    const std::int64_t before = store_->revision();
+    del("a");
+    hub_.reset(before, {.unbounded = true});
+    stuck.is_ready = false;
+    ASSERT_TRUE(store_->compact(put("b", "1")));
+    watch(&late, "a", "", before + 1);
+    pump();
+    EXPECT_EQ(hit.text, "-a!");
+    EXPECT_EQ(hit.compacted_at + idle.compacted_at, 0);
+    EXPECT_EQ(late.compacted_at, store_->revision());
+    EXPECT_TRUE(hub_.is_owing());
+    store_->scrub(100);
+    stuck.is_ready = true;
+    pump();
+    EXPECT_EQ(stuck.compacted_at, store_->revision());
+    EXPECT_FALSE(hub_.is_owing());
+}
+
+TEST_F(WatchHubTest, ACompactionInTheMiddleOfALargeRevisionCancels) {
+    for (int i = 0; i < 2000; ++i)
+        put("k" + std::to_string(i), "1");
+    del("k", "l");
+    Sink sink;
+    watch(&sink, "k", "l", store_->revision());
+    EXPECT_TRUE(hub_.pump());
+    ASSERT_TRUE(store_->compact(put("other", "1")));
+    while (store_->scrub(100'000)) {
+    }
+    pump();
+    EXPECT_EQ(sink.text, "");
+    EXPECT_EQ(sink.compacted_at, store_->revision());
+}
+
 TEST_F(WatchHubTest, AKeyThatChangedLongAgoIsFoundInSlices) {
     put("a", "1");
     for (int i = 0; i < 25'000; ++i)
@@ -286,7 +401,7 @@ TEST_F(WatchHubTest, WhatIsSharedIsFilteredForWhoWantsLess) {
     EXPECT_EQ(all.text, "+a -a! +a");
     EXPECT_EQ(puts.text, "+a +a");
     EXPECT_EQ(later.text, "-a! +a");
-    EXPECT_EQ(hub_.history_reads(), 2U);
+    EXPECT_EQ(hub_.history_reads(), 1U);
 }
 
 TEST_F(WatchHubTest, StartsFromThePastAndFromTheFuture) {

@@ -155,6 +155,11 @@ class JournalledMachine::Writer final : public kvstore::SnapshotWriter {
   public:
     Writer(JournalledMachine& owner, std::unique_ptr<kvstore::SnapshotWriter> writer)
         : owner_(owner), writer_(std::move(writer)) {}
+    std::string held() const override {
+        std::string out = writer_->held();
+        if (out.find(".ldb") != std::string::npos) World::cover("snapshots that resumed");
+        return out;
+    }
     base::Status write(std::string_view chunk) override { return writer_->write(chunk); }
     base::Status seal() override { return writer_->seal(); }
     base::Status finish() override {

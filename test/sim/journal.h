@@ -101,6 +101,11 @@ class JournalledMachine final : public kvstore::StateMachine {
     base::Result<std::unique_ptr<kvstore::SnapshotReader>> open_snapshot() override {
         return machine_.open_snapshot();
     }
+    // Some go as they do to the previous release.
+    void prepare_snapshot(OnSnapshot done) override {
+        if (machine_.applied().index.value() % 4 == 0) return done(open_snapshot());
+        machine_.prepare_snapshot(std::move(done));
+    }
     base::Result<std::unique_ptr<kvstore::SnapshotWriter>> begin_install(
         raft::Position position) override;
 

@@ -53,18 +53,18 @@ void plant([[maybe_unused]] const std::string& name) {
 // simulator changes, an outdated entry only makes the search longer.
 std::uint64_t promising_seed(std::string_view bug) {
     static const std::map<std::string_view, std::uint64_t> kSeeds{
-        {"vote-not-synced", 3562},            {"stale-read-index", 3103},
-        {"learner-counts", 3205},             {"acknowledge-before-durable", 3722},
+        {"vote-not-synced", 3611},            {"stale-read-index", 3103},
+        {"learner-counts", 3281},             {"acknowledge-before-durable", 3732},
         {"commit-old-term", 4965},            {"watch-loses-delete", 3035},
-        {"stalled-leader-revokes", 3488},     {"tail-cut-too-far", 3315},
-        {"snapshot-not-atomic", 4025},        {"vote-for-old-log", 3054},
-        {"aside-seen-early", 3194},           {"emptied-votes", 3278},
-        {"same-origin", 3228},                {"rolled-back-votes", 3317},
+        {"stalled-leader-revokes", 3488},     {"tail-cut-too-far", 3338},
+        {"snapshot-not-atomic", 4026},        {"vote-for-old-log", 3055},
+        {"aside-seen-early", 3194},           {"emptied-votes", 3486},
+        {"same-origin", 3228},                {"rolled-back-votes", 3385},
         {"election-starts-over", 3048},       {"read-starts-over", 3032},
-        {"control-behind-bulk", 3040},        {"state-takes-log", 3597},
-        {"unnamed-terms", 3890},              {"commits-ignored", 4443},
-        {"repair-counts-itself", 16681},      {"repair-unconfirmed", 3122},
-        {"lease-by-own-setting", 3983},       {"promise-forgotten", 7628}};
+        {"control-behind-bulk", 3040},        {"state-takes-log", 3910},
+        {"unnamed-terms", 4174},              {"commits-ignored", 4597},
+        {"repair-counts-itself", 16681},      {"repair-unconfirmed", 3317},
+        {"lease-by-own-setting", 3983},       {"promise-forgotten", 8526}};
     const auto found = kSeeds.find(bug);
     return found != kSeeds.end() ? found->second : 3001;
 }
@@ -203,6 +203,7 @@ constexpr const char* kMustHappen[] = {"crashes",
                                        "snapshots streamed",
                                        "snapshots damaged on their way",
                                        "snapshots installed",
+                                       "snapshots that resumed",
                                        "entries applied aside",
                                        "waits for room in the database",
                                        "snapshots that waited for one",

@@ -240,6 +240,20 @@ base::Result<std::vector<std::string>> SimEnv::directories_in(const std::string&
     return out;
 }
 
+base::Result<std::vector<std::string>> SimEnv::files_in(const std::string& path) {
+    std::vector<std::string> out;
+    for (const std::string& name : fs_.children(path))
+        if (!fs_.is_directory(path + "/" + name)) out.push_back(name);
+    return out;
+}
+
+base::Status SimEnv::link(const std::string& from, const std::string& to) {
+    if (auto status = may_write(to); !status.ok()) return base::internal_error(status.ToString());
+    if (fs_.find(from) == nullptr) return base::not_found(from);
+    fs_.link(from, to);
+    return {};
+}
+
 base::Status SimEnv::remove_all(const std::string& path) {
     if (ended_) return base::internal_error("the process has ended");
     if (fs_.find(path) != nullptr || fs_.is_directory(path)) fs_.remove(path);

@@ -55,10 +55,14 @@ class SimEnv final : public leveldb::Env, public kvstore::Files {
     base::Status write_atomic(const std::string& path, std::string_view content) override;
     base::Status make_directories(const std::string& path) override;
     base::Result<std::vector<std::string>> directories_in(const std::string& path) override;
+    base::Result<std::vector<std::string>> files_in(const std::string& path) override;
+    base::Status link(const std::string& from, const std::string& to) override;
     base::Status remove_all(const std::string& path) override;
     base::Status sync_directory(const std::string& path) override;
     base::Status rename(const std::string& from, const std::string& to) override;
-    bool exists(const std::string& path) override { return fs_.find(path) != nullptr; }
+    bool exists(const std::string& path) override {
+        return fs_.find(path) != nullptr || fs_.is_directory(path);
+    }
     base::DiskSpace space(const std::string& path) override;
     base::Status reserve(const std::string& path, std::uint64_t bytes) override;
 

@@ -140,6 +140,11 @@ void SimFs::rename(const std::string& from, const std::string& to) {
     note({Change::Kind::kRename, from, to, nullptr});
 }
 
+void SimFs::link(const std::string& from, const std::string& to) {
+    before_change();
+    note({Change::Kind::kCreate, to, {}, find(from)});
+}
+
 void SimFs::make_directory(const std::string& path) {
     if (is_directory(path)) return;
     before_change();

@@ -48,6 +48,7 @@ class SimFs {
     FilePtr create(const std::string& path);
     void remove(const std::string& path);  // a file, or all of a directory
     void rename(const std::string& from, const std::string& to);
+    void link(const std::string& from, const std::string& to);
     void make_directory(const std::string& path);
     void append(File& file, std::string_view bytes);
     void sync(File& file);

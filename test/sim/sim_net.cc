@@ -100,6 +100,7 @@ struct SimNet::Stream {
     base::UniqueFunction<void(base::Status)> done;
     std::weak_ptr<bool> sender;
     std::weak_ptr<bool> receiver;
+    std::string held;
     bool begun = false;
     bool replaced = false;
 };
@@ -155,7 +156,9 @@ void SimNet::step_stream(const StreamPtr& stream) {
     if (!stream->begun) return offer_chunk(stream, std::string());
     run_at(stream->head.from, [this, stream] {
         if (!stream->chunks) return;
-        auto chunk = stream->chunks();
+        const raft::Chunk next = stream->chunks(stream->held);
+        if (next && !*next) return world_.after(kMilli, [this, stream] { step_stream(stream); });
+        auto chunk = next ? base::Result<std::string>(**next) : next.error();
         if (chunk && !chunk->empty() && damages_snapshots && world_.random.chance(1, 60)) {
             World::cover("snapshots damaged on their way");
             flip_a_bit(world_.random, *chunk, chunk->size());
@@ -186,6 +189,7 @@ void SimNet::offer_chunk(const StreamPtr& stream, base::Result<std::string> chun
             stream->begun = true;
             stream->receiver = end->second->alive_;
             status = handler.on_snapshot_begin(stream->head);
+            if (status) stream->held = handler.snapshot_held();
         } else if (c.empty()) {
             status = handler.on_snapshot_end(from);
             finished = true;

@@ -441,8 +441,8 @@ class StreamTest : public PeersTest {
         loop_.run_and_wait([&] {
             sender_ = listen(2, 0, patience);  // not started: no connection but the stream's
             sender_->set_peers({{NodeId(1), {fmt::format("http://127.0.0.1:{}", proxy_->port())}}});
-            auto next = [this, at = std::size_t{0}]() mutable -> base::Result<std::string> {
-                return at < chunks_.size() ? chunks_[at++] : std::string();
+            auto next = [this, at = std::size_t{0}](std::string_view) mutable -> Chunk {
+ return std::optional(at < chunks_.size() ? chunks_[at++] : std::string());
             };
             sender_->send_snapshot(snapshot_head(), std::move(next),
                                    [this](base::Status status) { done_ = std::move(status); });
