@@ -36,7 +36,7 @@ if with_store
   archives += static_library('coxswain-kvstore', install: true, build_by_default: false,
     link_whole: [kv_proto_lib, kv_core_lib, kv_node_lib, kv_backup_lib, kv_restore_lib, kv_member_lib, kv_embedded_lib])
   pkg.generate(filebase: 'coxswain-kvstore', name: 'Coxswain store', description: 'An embedded, replicated key-value datastore with revisions, leases and watches', version: version,
-    subdirs: 'coxswain', libraries: ['-L${libdir}', '-lcoxswain-kvstore', '-lleveldb'],
+    subdirs: 'coxswain', libraries: ['-L${libdir}', '-lcoxswain-kvstore', '-lleveldb', '-lsnappy'],
     requires: ['coxswain-raft = ' + version, 'protobuf >= 3.21'])
 endif
 if with_etcd_api

@@ -63,7 +63,7 @@ std::uint64_t promising_seed(std::string_view bug) {
         {"election-starts-over", 3048},       {"read-starts-over", 3032},
         {"control-behind-bulk", 3040},        {"state-takes-log", 3910},
         {"unnamed-terms", 4174},              {"commits-ignored", 4597},
-        {"repair-counts-itself", 16681},      {"repair-unconfirmed", 3317},
+        {"repair-counts-itself", 28479},      {"repair-unconfirmed", 3317},
         {"lease-by-own-setting", 3983},       {"promise-forgotten", 8526}};
     const auto found = kSeeds.find(bug);
     return found != kSeeds.end() ? found->second : 3001;
