@@ -125,6 +125,7 @@ TEST_F(Watch, FragmentsTogetherAreTheRevision) {
 
 // etcd's client drops the fragments that it has if a response of another watch comes between them.
 TEST_F(Watch, NothingComesBetweenTheFragmentsOfALargeDeletion) {
+    if (is_reference()) GTEST_SKIP() << "etcd 3.4 sends no fragment of it in time";
     constexpr int kKeys = 24'000;
     for (int first = 0; first < kKeys; first += 120) {
         pb::TxnRequest request;

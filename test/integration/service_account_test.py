@@ -88,9 +88,10 @@ def a_node_gets_tokens_for_its_own_pods():
     path = scratch() + "/node"
     run("openssl", "req", "-new", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:prime256v1", "-nodes", "-subj", "/O=system:nodes/CN=system:node:hollow-node-0", "-keyout", path + ".key", "-out", path + ".csr")
     run("openssl", "x509", "-req", "-in", path + ".csr", "-CA", c.dir + "/pki/users-ca.crt", "-CAkey", c.dir + "/pki/users-ca.key", "-CAcreateserial", "-CAserial", path + ".srl", "-days", "2", "-out", path + ".crt")
+    c.kubectl("config", "set-credentials", "node", "--client-certificate", path + ".crt", "--client-key", path + ".key")
 
     def ask(*args, **kw):
-        return c.kubectl("--client-certificate", path + ".crt", "--client-key", path + ".key", "create", "token", "default", *args, **kw)
+        return c.kubectl("--user", "node", "create", "token", "default", *args, **kw)
 
     c.kubectl("run", "here", "--image=busybox:1")
     c.kubectl("run", "elsewhere", "--image=busybox:1", "--overrides", '{"spec": {"nodeName": "another"}}')

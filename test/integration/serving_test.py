@@ -16,7 +16,11 @@ def certificate_of(user):
     run("openssl", "req", "-new", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:prime256v1", "-nodes", "-subj", "/CN=" + user, "-keyout", path + ".key", "-out", path + ".csr")
     run("openssl", "x509", "-req", "-in", path + ".csr", "-CA", c.dir + "/pki/users-ca.crt", "-CAkey", c.dir + "/pki/users-ca.key", "-CAcreateserial", "-CAserial", path + ".srl", "-days", "2",
         "-out", path + ".crt")
-    return "--client-certificate", path + ".crt", "--client-key", path + ".key"
+    c.kubectl("config", "set-credentials", user, "--client-certificate", path + ".crt", "--client-key", path + ".key")
+    # `create rolebinding` has a --user of its own.
+    cluster = c.kubectl("config", "view", "--minify", "-o", "jsonpath={.clusters[0].name}")
+    c.kubectl("config", "set-context", user, "--cluster", cluster, "--user", user)
+    return "--context", user
 
 
 def bob(*args, **kw):
