@@ -34,7 +34,9 @@ MembershipWatch::MembershipWatch(Timers& timers, Replica& replica, Options optio
     : replica_(replica), options_(std::move(options)), timer_(timers.make_timer()) {
     replica_.on_members_change([this, alive = std::weak_ptr(publishing_)](const auto&) {
         if (alive.expired() || !is_published_ || is_removed_) return;
-        is_published_ = options_.peer_url.empty();
+        // It may have published itself in a history that has since been replaced.
+        const raft::Peer* own = replica_.core().config().find(replica_.id());
+        is_published_ = options_.peer_url.empty() && (own == nullptr || own->started);
         watch();
     });
     watch();

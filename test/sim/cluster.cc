@@ -235,8 +235,8 @@ void Cluster::heal() {
 }
 
 std::string Cluster::describe() {
-    std::string out = fmt::format(" ({} answers missing, {} commands, {} leases)", final_pending_,
-                                  journal_.commands(), journal_.reference().leases().size());
+    std::string out = fmt::format(" ({} answers missing, {} commands up to entry {}, {} leases)", final_pending_,
+                                  journal_.commands(), journal_.last(), journal_.reference().leases().size());
     for (auto& [id, host] : hosts_) {
         if (!host->up()) {
             out += fmt::format("; {}: down{}", id, host->removed ? ", removed" : "");
@@ -248,6 +248,9 @@ std::string Cluster::describe() {
                            r.committed_index(), r.core().log().last_index(), r.members().size(),
                            r.core().repairing() ? " repairing"
                            : r.core().lacks_state() ? " lacks state" : "");
+        if (host->astray()) out += " astray";
+        for (const raft::Peer& peer : r.core().config().members())
+            if (!peer.started) out += fmt::format(" has not seen {} start", peer.id);
     }
     return out + watchers_.describe();
 }
