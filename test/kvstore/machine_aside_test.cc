@@ -26,9 +26,10 @@ class MachineAside : public testing::Test, public WatchSink {
         machine_->end_of_batch({raft::Index(index_), raft::Term(1)});
     }
     ~MachineAside() override {
-        machine_.reset();
+        close();
         std::filesystem::remove_all(root_);
     }
+    // Work that was handed out holds the database open too.
     void close() {
         work_ = nullptr;
         then_ = nullptr;
