@@ -6,6 +6,7 @@
 #include <boost/algorithm/string/replace.hpp>
 
 #include "api/codec/json.h"
+#include "api/codec/reader.h"
 #include "api/codec/yaml_file.h"
 
 namespace simulate {
@@ -15,28 +16,14 @@ namespace json = boost::json;
 
 constexpr const char* kBlanks = " \t\r\n";
 
-// Of the object or array that `text` begins with.
-std::size_t json_length(std::string_view text) {
-    std::int64_t depth = 0;
-    bool is_quoted = false;
-    for (std::size_t i = 0; i < text.size(); ++i) {
-        const char c = text[i];
-        if (c == '\\') ++i;
-        if (c == '"') is_quoted = !is_quoted;
-        if (is_quoted) continue;
-        if (c == '{' || c == '[') ++depth;
-        if ((c == '}' || c == ']') && --depth == 0) return i + 1;
-    }
-    return text.size();
-}
-
 base::Status parse_json_values(std::string_view text, const std::string& file,
                                std::vector<json::value>* out) {
     for (auto at = text.find_first_not_of(kBlanks); at != std::string::npos;) {
         const auto rest = text.substr(at);
         // Older kubectl releases end with this.
         if (rest.starts_with("Cluster info dumped to ")) break;
-        const std::size_t length = json_length(rest);
+        api::codec::Reader reader(rest);
+        const std::size_t length = reader.skip() ? reader.position() : rest.size();
         auto value = api::parse_json(rest.substr(0, length));
         if (!value)
             return value.error().with_context(

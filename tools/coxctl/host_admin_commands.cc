@@ -331,7 +331,7 @@ void add_host_admin_commands(CLI::App& app) {
         ->excludes("--replace");
     create
         ->add_flag(
-            "--kubeadm,--node", flags.node,
+            "--kubeadm", flags.node,
             "Create a bootstrap token with which any number of worker nodes can run kubeadm join.")
         ->excludes("--replace", "--standby", "--uses");
     create
