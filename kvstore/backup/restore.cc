@@ -98,10 +98,10 @@ base::Result<Restored> write_database(const RestoreOptions& options, const raft:
                                                   options.bump_revision, snapshot.revision));
     TRY_VOID(base::make_directories(options.directory, 0700));
     DatabaseDirectory directory(options.directory + "/db", {});
+    TRY_VOID(base::make_directories(directory.path_of(0), 0700));
+    TRY(snapshot.keys, load_versions(*file, directory.path_of(0)));
     TRY(const auto db, directory.open());
-    TRY(snapshot.keys, load_versions(*file, *db));
     if (options.tail) {
-        TRY_VOID(db->sync());
         TRY(const SnapshotTail tail, options.tail(snapshot));
         write_tail(tail, *db);
         snapshot.revision = tail.revision;

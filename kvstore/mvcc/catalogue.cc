@@ -1,5 +1,10 @@
 #include "kvstore/mvcc/catalogue.h"
 
+#include <fmt/format.h>
+#include <leveldb/comparator.h>
+
+#include <algorithm>
+
 #include "base/bytes.h"
 #include "base/crc32c.h"
 #include "kvstore/mvcc/files.h"
@@ -47,7 +52,58 @@ class Records {
     std::size_t at_;
 };
 
+// The tags of a record's fields.
+enum : std::uint8_t { kOrder = 1, kLogNumber = 2, kNextNumber = 3, kLastSequence = 4, kTable = 7 };
+
+void append_text(std::string* out, std::string_view text) {
+    base::append_varint(out, text.size());
+    out->append(text);
+}
+
+// A file of this one record.
+std::string in_blocks(std::string_view record) {
+    std::string out;
+    while (!record.empty()) {
+        const std::string_view part = record.substr(0, kBlock - kHeader);
+        record.remove_prefix(part.size());
+        const char ends = out.empty() ? kFull : kLast;
+        const char goes_on = out.empty() ? kFirst : kMiddle;
+        const std::string body = (record.empty() ? ends : goes_on) + std::string(part);
+        base::append_le(&out, masked_checksum(base::crc32c(body)));
+        base::append_le(&out, static_cast<std::uint16_t>(part.size()));
+        out += body;
+    }
+    return out;
+}
+
 }  // namespace
+
+std::string make_catalogue(const std::vector<CatalogueEntry>& tables) {
+    constexpr std::uint64_t kLastLevel = 6;
+    std::uint64_t bytes = 0;
+    std::uint64_t last_number = kFirstCatalogue;
+    for (const CatalogueEntry& table : tables) {
+        bytes += table.bytes;
+        last_number = std::max(last_number, table.number);
+    }
+    // Level N has room for 10^N MiB. LevelDB puts a memtable no deeper than level 2.
+    std::uint64_t level = 2;
+    for (std::uint64_t room = 100 << 20; room <= bytes && level < kLastLevel; room *= 10)
+        ++level;
+    std::string record(1, kOrder);
+    append_text(&record, leveldb::BytewiseComparator()->Name());
+    const auto append = [&](std::initializer_list<std::uint64_t> numbers) {
+        for (const std::uint64_t number : numbers)
+            base::append_varint(&record, number);
+    };
+    append({kLogNumber, 0, kNextNumber, last_number + 1, kLastSequence, 1});
+    for (const CatalogueEntry& table : tables) {
+        append({kTable, level, table.number, table.bytes});
+        append_text(&record, table.first);
+        append_text(&record, table.last);
+    }
+    return in_blocks(record);
+}
 
 std::uint32_t masked_checksum(std::uint32_t crc) {
     return ((crc >> 15U) | (crc << 17U)) + 0xa282ead8U;
@@ -59,7 +115,7 @@ base::Result<std::string> read_catalogue(Files& files, const std::string& direct
 }
 
 base::Status write_catalogue(Files& files, const std::string& directory, std::string_view bytes) {
-    const std::string name = "MANIFEST-000001";
+    const std::string name = fmt::format("MANIFEST-{:06}", kFirstCatalogue);
     TRY_VOID(files.write_atomic(directory + "/" + name, bytes));
     return files.write_atomic(directory + "/CURRENT", name + "\n");
 }

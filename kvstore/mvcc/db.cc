@@ -215,6 +215,10 @@ void Database::commit() {
 
 void Database::write_out() {
     level_->before_waiting();
+    // With the erasures that it describes, so that a crash keeps both or neither. The simulator
+    // merges nothing, and compares all records of its members.
+    if (const auto erased = level_->erased.lock()->take_record(); erased && !level_->is_simulated())
+        out_->Put(slice(schema::kMetaErased), *erased);
     unpaced_bytes_ += out_->ApproximateSize();
     const auto status = level_->db().Write(leveldb::WriteOptions(), out_.get());
     if (!status.ok()) fail(to_error(status, "write"));

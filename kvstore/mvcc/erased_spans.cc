@@ -4,6 +4,7 @@
 #include <ranges>
 #include <utility>
 
+#include "base/bytes.h"
 #include "base/check.h"
 #include "kvstore/mvcc/schema.h"
 
@@ -23,13 +24,38 @@ bool is_same_space(const Span& a, const Span& b) {
     return a.first[0] == b.first[0];
 }
 
+bool is_valid(const Span& span) {
+    return !span.first.empty() && span.first <= span.last && span.first[0] == span.last[0];
+}
+
+void append_span(std::string* out, const Span& span) {
+    for (const std::string_view key : {std::string_view(span.first), std::string_view(span.last)}) {
+        base::append_varint(out, key.size());
+        out->append(key);
+    }
+    base::append_varint(out, span.records);
+    base::append_varint(out, span.worth_bytes);
+}
+
+bool take_span(std::string_view* in, Span* span) {
+    for (std::string* key : {&span->first, &span->last}) {
+        std::uint64_t size = 0;
+        if (!base::take_varint(in, &size) || size > in->size()) return false;
+        *key = in->substr(0, size);
+        in->remove_prefix(size);
+    }
+    return base::take_varint(in, &span->records) && base::take_varint(in, &span->worth_bytes);
+}
+
 }  // namespace
 
 void ErasedSpans::add(Span span) {
-    CHECK(!span.first.empty() && span.first <= span.last && span.first[0] == span.last[0]);
+    CHECK(is_valid(span));
     span.first.resize(std::min(span.first.size(), kMaxKeyBytes));
     if (span.last.size() > kMaxKeyBytes) span.last = span.last.substr(0, kMaxKeyBytes) + '\xFF';
     unassessed_bytes_ += span.worth_bytes;
+    unrecorded_records_ += span.records;
+    unrecorded_bytes_ += span.worth_bytes;
     auto at = entries_.upper_bound(span.first);
     if (at != entries_.begin() && std::prev(at)->second.span.last >= span.first) --at;
     for (; at != entries_.end() && at->first <= span.last; at = entries_.erase(at))
@@ -137,8 +163,28 @@ void ErasedSpans::begin_merge(const Span& run) {
 
 void ErasedSpans::end_merge() {
     CHECK(!merging_.empty());
+    unrecorded_records_ += merging_.front().records;
+    unrecorded_bytes_ += merging_.front().worth_bytes;
     merging_.erase(merging_.begin());
     find_slow_keys();
+}
+
+std::optional<std::string> ErasedSpans::take_record() {
+    constexpr std::uint64_t kRecordedBytes = 16 << 20;
+    if (unrecorded_records_ < kSlowRecords && unrecorded_bytes_ < kRecordedBytes)
+        return std::nullopt;
+    unrecorded_records_ = unrecorded_bytes_ = 0;
+    std::string out;
+    for (const auto& [first, entry] : entries_)
+        append_span(&out, entry.span);
+    for (const Span& run : merging_)
+        append_span(&out, run);
+    return out;
+}
+
+void ErasedSpans::add_record(std::string_view record) {
+    for (Span span; take_span(&record, &span) && is_valid(span);)
+        add(span);
 }
 
 }  // namespace kvstore

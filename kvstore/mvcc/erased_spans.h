@@ -7,6 +7,7 @@
 #include <cstdint>
 #include <functional>
 #include <map>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -54,6 +55,12 @@ class ErasedSpans {
     // Of the earliest begin_merge() that has not ended.
     void end_merge();
 
+    // The spans as bytes, including those that are being merged. Nothing unless they differ much
+    // from what the last call has returned.
+    std::optional<std::string> take_record();
+    // Adds the spans of such a record, up to the first that is not valid.
+    void add_record(std::string_view record);
+
   private:
     struct Entry {
         Span span;
@@ -67,6 +74,9 @@ class ErasedSpans {
     std::vector<Span> merging_;                          // oldest first
     std::map<char, std::string> slow_until_;             // by the first byte
     std::uint64_t unassessed_bytes_ = 0;
+    // Added or merged since take_record() has last returned one.
+    std::uint64_t unrecorded_records_ = 0;
+    std::uint64_t unrecorded_bytes_ = 0;
 };
 
 }  // namespace kvstore

@@ -17,9 +17,6 @@
 namespace kvstore {
 namespace {
 
-// Four times what is LevelDB's own choice: fewer to look after where there are gigabytes.
-constexpr std::size_t kTableBytes = 8 << 20;
-
 // Removes spaces and a decimal number from the front of `text`. False if there is no number.
 bool take_number(std::string_view* text, std::uint64_t* out) {
     text->remove_prefix(std::min(text->find_first_not_of(' '), text->size()));
@@ -27,10 +24,6 @@ bool take_number(std::string_view* text, std::uint64_t* out) {
     text->remove_prefix(end - text->data());
     return error == std::errc();
 }
-
-// Blocks are compressed one by one. At LevelDB's default of 4 KiB, each pod would be alone in its
-// block. Larger blocks make each uncached read slower.
-constexpr std::size_t kBlockBytes = 12 << 10;
 
 // An open table holds its index and its filter, about 400 kB, and a read of a closed one loads both.
 std::size_t max_open_tables() {
@@ -64,7 +57,6 @@ base::Error to_error(const leveldb::Status& status, std::string_view what) {
 Database::Level::Level(const Options& o)
     : options(o),
       env_(o.env != nullptr ? o.env : &system_env()),
-      filter_(leveldb::NewBloomFilterPolicy(10)),
       cache_(leveldb::NewLRUCache(o.block_cache_bytes)) {}
 
 Database::Level::~Level() {
@@ -78,7 +70,7 @@ leveldb::Options Database::Level::table_options() {
     leveldb::Options o;
     o.env = &env_;
     o.comparator = &order_;
-    o.filter_policy = filter_.get();
+    o.filter_policy = &filter_;
     o.max_file_size = table_bytes();
     o.block_size = kBlockBytes;
     return o;
@@ -107,6 +99,8 @@ base::Status Database::Level::open_parked() {
 
 base::Status Database::Level::open() {
     TRY_VOID(open_parked());
+    if (std::string record; db_->Get(read_options(), slice(schema::kMetaErased), &record).ok())
+        erased.lock()->add_record(record);
     env_.be_patient(options.make_room);
     // Simulated, it merges whenever it is asked.
     if (!is_simulated())

@@ -4,7 +4,6 @@
 
 #include <leveldb/cache.h>
 #include <leveldb/db.h>
-#include <leveldb/filter_policy.h>
 
 #include <array>
 #include <atomic>
@@ -18,10 +17,18 @@
 #include "kvstore/mvcc/db.h"
 #include "kvstore/mvcc/erased_spans.h"
 #include "kvstore/mvcc/key_counts.h"
+#include "kvstore/mvcc/key_filter.h"
 #include "kvstore/mvcc/key_order.h"
 #include "kvstore/mvcc/tables_env.h"
 
 namespace kvstore {
+
+// Four times what is LevelDB's own choice: fewer to look after where there are gigabytes.
+inline constexpr std::size_t kTableBytes = 8 << 20;
+
+// Blocks are compressed one by one. At LevelDB's default of 4 KiB, each pod would be alone in its
+// block. Larger blocks make each uncached read slower.
+inline constexpr std::size_t kBlockBytes = 12 << 10;
 
 inline leveldb::Slice slice(std::string_view s) {
     return {s.data(), s.size()};
@@ -112,7 +119,7 @@ class Database::Level {
     std::uint64_t asked_at_ = 0;  // of writes, by may_rest()
     std::atomic<bool> held_for_room_ = false;
     KeyOrder order_;
-    std::unique_ptr<const leveldb::FilterPolicy> filter_;
+    KeyFilter filter_;
     std::unique_ptr<leveldb::Cache> cache_;
     std::unique_ptr<leveldb::DB> db_;
 };

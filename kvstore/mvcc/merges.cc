@@ -35,7 +35,7 @@ void Database::sample_erasure(std::string_view key) {
         {std::string(key), std::string(key), records, records * bytes * kWorthOfAByte});
 }
 
-// This also finds what was erased before the start, and old values of keys that were overwritten.
+// This also finds old values of keys that were overwritten, and what has no sample.
 void Database::note_slow_step(std::string_view from, std::optional<std::string_view> to,
                               std::uint64_t comparisons) const {
     if (from.empty()) return;

@@ -62,6 +62,9 @@ inline constexpr std::string_view kMetaKeys = "mkeys";
 // A serialized AlarmResponse: the alarms that are raised.
 inline constexpr std::string_view kMetaAlarms = "malarms";
 
+// ErasedSpans::take_record(): a hint about these tables, in which members differ.
+inline constexpr std::string_view kMetaErased = "merased";
+
 // An AuthRecord; in front of names, an authpb.User and an authpb.Role.
 inline constexpr std::string_view kAuthState = "um";
 inline constexpr std::string_view kAuthUsers = "uu";

@@ -47,6 +47,8 @@ class DatabaseDirectory {
     // wait for a running compaction.
     base::Status sync_names();
 
+    // The first generation is 0.
+    std::string path_of(std::uint64_t generation) const;
     // For Database::checkpoint(): another one at each call. The next start removes it.
     std::string checkpoint_path();
     // Where the tables of a snapshot wait until it is whole.
@@ -85,7 +87,6 @@ class DatabaseDirectory {
     base::Result<std::unique_ptr<Installer>> install();
 
   private:
-    std::string path_of(std::uint64_t generation) const;
     base::Result<std::uint64_t> read_current() const;
 
     std::string directory_;

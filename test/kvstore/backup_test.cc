@@ -252,12 +252,13 @@ TEST_F(SnapshotExportTest, ABulkLoadWritesWhatTakingEachVersionWould) {
     ASSERT_TRUE(store_->compact(700));
     save();
     EXPECT_EQ(summary().keys, store_->keys());
-    const auto records = [](const std::function<void(Database&)>& fill) {
+    const auto records = [](const std::function<void(const std::string&)>& fill) {
         const std::string directory = temporary_path();
+        std::filesystem::create_directory(directory);
+        fill(directory);
         std::map<std::string, std::string> out;
         {
             const auto db = Database::open({.directory = directory}).value();
-            fill(*db);
             const auto cursor = db->cursor();
             for (cursor->seek(""); cursor->valid(); cursor->next())
                 out.emplace(cursor->key(), cursor->value());
@@ -265,11 +266,15 @@ TEST_F(SnapshotExportTest, ABulkLoadWritesWhatTakingEachVersionWould) {
         std::filesystem::remove_all(directory);
         return out;
     };
-    const auto loaded =
-        records([&](Database& db) { EXPECT_EQ(load_versions(*file(), db).value(), store_->keys()); });
-    EXPECT_TRUE(loaded == records([&](Database& db) {
-                    MvccStore copy(db);
+    const auto loaded = records([&](const std::string& directory) {
+        EXPECT_EQ(load_versions(*file(), directory).value(), store_->keys());
+    });
+    EXPECT_TRUE(loaded == records([&](const std::string& directory) {
+                    const auto db = Database::open({.directory = directory}).value();
+                    MvccStore copy(*db);
                     load_into(copy);
+                    db->commit();
+                    EXPECT_TRUE(db->sync());
                 }));
 }
 

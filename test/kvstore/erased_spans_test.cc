@@ -84,6 +84,19 @@ class MergeErased : public MvccTest {
         }
     }
 
+    void delete_many_keys() {
+        for (int i = 0; i < 40'000; ++i)
+            put(place(i), "");
+        db_->commit();
+        ASSERT_TRUE(db_->sync());
+        del("c", "d");
+        db_->commit();
+    }
+    void restart() {
+        ASSERT_TRUE(db_->sync());
+        open();
+    }
+
     std::unique_ptr<Database> reader_;
 };
 
@@ -98,15 +111,25 @@ TEST_F(MergeErased, TheDiskShrinksOnceNobodyCanReadWhatWasErased) {
     EXPECT_EQ(store_->range(range_request("k", "l")).value().count(), 4);
 }
 
-TEST_F(MergeErased, ASlowReadFindsWhatWasErasedBeforeTheStart) {
-    for (int i = 0; i < 40'000; ++i)
-        put(place(i), "");
+TEST_F(MergeErased, TheNextStartKnowsWhatWasErased) {
+    delete_many_keys();
+    restart();
+    auto request = range_request("c", "d");
+    request.set_keys_only(true);
+    EXPECT_TRUE(store_->may_be_slow(request));
+    merge();
+    EXPECT_FALSE(store_->may_be_slow(request));
+    put("a", "");
     db_->commit();
-    ASSERT_TRUE(db_->sync());
-    del("c", "d");
+    restart();
+    EXPECT_FALSE(store_->may_be_slow(request));
+}
+
+TEST_F(MergeErased, ASlowReadFindsWhatHasNoSample) {
+    delete_many_keys();
+    db_->put(schema::kMetaErased, "\x05" "cut");
     db_->commit();
-    ASSERT_TRUE(db_->sync());
-    open();
+    restart();
     auto request = range_request("c", "d");
     request.set_keys_only(true);
     EXPECT_FALSE(store_->may_be_slow(request));
