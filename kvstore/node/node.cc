@@ -20,6 +20,9 @@ constexpr base::Millis kLeaseTick{100};
 constexpr base::Millis kIdleTick{1000};  // no lease is shorter
 // A slice of compaction: small enough that no request waits for it noticeably.
 constexpr int kScrubBudget = 256;
+// A scrub that lasts so long takes larger slices, or writes could outrun it.
+constexpr std::int64_t kLongScrubMs = 5000;
+constexpr int kLongScrubBudget = 2048;
 constexpr base::Millis kScrubPause{2};
 // How long a scrub waits for watchers that read a large revision from the history.
 constexpr std::int64_t kScrubPatienceMs = 30'000;
@@ -322,7 +325,8 @@ void Node::scrub() {
         return scrub_->after(kScrubPause, [this] { scrub(); });
     }
     if (machine_.store().scrubbing() && machine_.hub().is_owing()) machine_.hub().stop_owing();
-    const bool more = machine_.store().scrub(kScrubBudget);
+    const bool is_long = began - scrubs_since_ms_ >= kLongScrubMs;
+    const bool more = machine_.store().scrub(is_long ? kLongScrubBudget : kScrubBudget);
     if (machine_.database().has_uncommitted()) machine_.database().commit();
     if (more) {
         scrubs_later_ = true;
