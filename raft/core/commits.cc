@@ -86,6 +86,7 @@ bool Core::compare_commits(const Message& m) {
 void Core::answer_rival(const Message& m) {
     ++counters_.rival;
     others_commits_.forget_heard();  // it may be the rival's
+    if (repair_.withdraw(m.from)) ++counters_.repairs;
     const auto answer = [&](MessageType type) {
         Message out = make(type, m.from);
         out.reject = type == MessageType::kPreVoteResponse;

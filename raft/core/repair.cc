@@ -16,15 +16,28 @@
 
 namespace raft {
 
-void Repair::begin(Term term) {
+void Repair::begin(Term term, NodeId witness) {
     CHECK(!damaged_in_, "a repair is in progress");
     damaged_in_ = term;
+    witness_ = witness;
     has_begun_ = true;
+    has_ended_ = false;
+}
+
+// What a rival misses here belongs to the other side of a fork, which may never have a quorum.
+bool Repair::withdraw(NodeId rival) {
+    if (rival != witness_) return false;
+    witness_ = kNobody;
+    damaged_in_.reset();
+    has_begun_ = false;
+    has_ended_ = true;
+    return true;
 }
 
 void Repair::confirm(Index index) {
     CHECK(awaits_confirmation());
     ends_at_ = index;
+    witness_ = kNobody;
 }
 
 void Repair::end(Index stored) {
@@ -53,7 +66,7 @@ void Core::check_own_data(const Message& m) {
     const bool is_emptied =
         m.has_run && lacks_history && !base::planted(base::PlantedBug::kEmptiedVotes);
     if (repairing() || !(is_emptied || proves_loss(m))) return;
-    repair_.begin(std::max(hard_.term, m.term));
+    repair_.begin(std::max(hard_.term, m.term), is_emptied ? kNobody : m.from);
     votes_.reset();
     become_follower(hard_.term, kNobody);
 }

@@ -4,8 +4,8 @@
 //
 //     sound ──begin()──► unconfirmed ──confirm()──► confirmed ──end()──► sound
 //
-// Invariants: one repair lasts at a time, and only a confirmed one ends. The driver is told of each
-// beginning and each end.
+// Invariants: one repair lasts at a time, and only a confirmed one ends, unless it is withdrawn. The
+// driver is told of each beginning and each end.
 
 #include <optional>
 #include <utility>
@@ -20,7 +20,10 @@ class Repair {
     explicit Repair(std::optional<Term> damaged_in) : damaged_in_(damaged_in) {}
 
     // The member may have lost what it acknowledged in terms up to `term`. Only while it is sound.
-    void begin(Term term);
+    // `witness` is the leader whose word is the only reason, or kNobody.
+    void begin(Term term, NodeId witness);
+    // Ends an unconfirmed repair if `rival` is its witness. Returns whether it did.
+    bool withdraw(NodeId rival);
     // A current leader had committed up to `index`. Requires awaits_confirmation().
     void confirm(Index index);
     // Requires may_end() for the same index.
@@ -44,6 +47,7 @@ class Repair {
 
     std::optional<Term> damaged_in_;
     std::optional<Index> ends_at_;  // only with `damaged_in_`
+    NodeId witness_;                // only while it awaits confirmation
     bool has_begun_ = false;
     bool has_ended_ = false;
 };

@@ -105,12 +105,12 @@ void Inspector::describe(const Core& core, Detail detail, std::string* out) {
                  writes, last_ticket, written_hard, emitted, applied, hold_committed, ready_reads,
                  rejected, snapshots, told, config_changed] = core;
     const auto& [clock_ms, promised_until_ms, inherited_until_ms] = promises;
-    const auto& [damaged_in, repaired_at, damaged, repaired] = repair;
+    const auto& [damaged_in, repaired_at, witness, damaged, repaired] = repair;
     const auto& [committed_elsewhere, rivals, has_challenged] = others_commits;
     add(out, options.id, options.origin, options.lease_ms, options.promise_ms, hard,
         core.is_leader(), clock_ms, std::max(promised_until_ms, clock_ms), damaged_in, origin,
         log.commit(), log.stable(), writes.size());
-    add(out, core.heard(), rivals, has_challenged, repaired_at,
+    add(out, core.heard(), rivals, has_challenged, repaired_at, witness,
         core.repairing() ? core.repair_name() : 0, std::max(inherited_until_ms.value(), clock_ms));
     if (detail == Detail::kExact) add(out, leader);
     if (detail != Detail::kCoarseAtRest) add(out, role, votes);
