@@ -1,11 +1,14 @@
 #include "kvstore/mvcc/unfinished.h"
 
+#include <algorithm>
 #include <string>
+#include <vector>
 
 #include "base/log.h"
 #include "base/planted.h"
 #include "kvstore/mvcc/record.h"
 #include "kvstore/mvcc/schema.h"
+#include "kvstore/proto/rpc.pb.h"
 
 namespace kvstore {
 namespace {
@@ -30,7 +33,28 @@ base::Status undo(Database& db, std::string_view place, std::string_view what) {
     return {};
 }
 
+// Ranges, then deletions, then puts, and no two writes of the same key.
+bool only_writes_last(const google::protobuf::RepeatedPtrField<etcdserverpb::RequestOp>& branch) {
+    using schema::KeyInterval;
+    auto op = std::ranges::find_if_not(branch, &etcdserverpb::RequestOp::has_request_range);
+    std::vector<KeyInterval> written;
+    for (; op != branch.end() && op->has_request_delete_range(); ++op) {
+        const auto& deletion = op->request_delete_range();
+        written.push_back(KeyInterval::of(deletion.key(), deletion.range_end()));
+    }
+    for (; op != branch.end() && op->has_request_put(); ++op)
+        written.push_back(KeyInterval::of(op->request_put().key(), {}));
+    std::erase_if(written, std::mem_fn(&KeyInterval::empty));
+    std::ranges::sort(written, {}, &KeyInterval::begin);
+    return op == branch.end() &&
+           std::ranges::adjacent_find(written, &KeyInterval::overlaps) == written.end();
+}
+
 }  // namespace
+
+bool may_write_in_slices(const etcdserverpb::TxnRequest& txn) {
+    return only_writes_last(txn.success()) && only_writes_last(txn.failure());
+}
 
 bool has_unfinished(const Database& db, std::int64_t newest) {
     const auto cursor = db.cursor();

@@ -7,7 +7,15 @@
 #include "base/result.h"
 #include "kvstore/mvcc/db.h"
 
+namespace etcdserverpb {
+class TxnRequest;
+}
+
 namespace kvstore {
+
+// Whether it may be written in slices: it reads nothing that it has written, and its puts, which
+// cannot be undone, all fall into the last slice.
+bool may_write_in_slices(const etcdserverpb::TxnRequest& txn);
 
 // Whether there are changes of a revision behind `newest`.
 bool has_unfinished(const Database& db, std::int64_t newest);

@@ -397,8 +397,8 @@ void Machine::apply_aside(const ApplyContext& context, std::string_view payload,
     aside->on.store.on_events = [to = aside.get()](RevisionEventsPtr events) {
         to->events.push_back(std::move(events));
     };
-    // A transaction reads what it wrote.
-    if (!aside->command.has_txn()) aside->on.database->write_in_slices();
+    if (!aside->command.has_txn() || may_write_in_slices(aside->command.txn()))
+        aside->on.database->write_in_slices();
     const base::Status admitted = admits(aside->command, context.term);
     if (!admitted) aside->response = admitted.error();
     busy_ = true;

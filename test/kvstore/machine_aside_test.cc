@@ -62,6 +62,30 @@ class MachineAside : public testing::Test, public WatchSink {
                 deleted_ = std::get<etcdserverpb::DeleteRangeResponse>(*response).deleted();
             });
     }
+    // Each operation is r, d or p, and then its key, which for a deletion is a prefix.
+    void run_txn(const std::vector<std::string>& operations) {
+        Command command;
+        for (const std::string& text : operations) {
+            auto& op = *command.mutable_txn()->add_success();
+            const std::string key = text.substr(1);
+            if (text[0] == 'r') op.mutable_request_range()->set_key(key);
+            if (text[0] == 'p') op.mutable_request_put()->set_key(key);
+            if (text[0] != 'd') continue;
+            op.mutable_request_delete_range()->set_key(key);
+            op.mutable_request_delete_range()->set_range_end(schema::prefix_end(key));
+        }
+        ASSERT_TRUE(machine_->database().sync());
+        machine_->apply_aside({raft::Index(++index_), raft::Term(1), false},
+                              command.SerializeAsString(), [](ApplyResult) {});
+        work_();
+        then_();
+    }
+    // Ends the process, which loses what is in no table yet.
+    bool leaves_a_part_of_revision_22() {
+        close();
+        const auto db = Database::open({.directory = root_ / "0"}).value();
+        return db->get(schema::revision_key(22, 0)) && !db->get(schema::revision_key(22, 19));
+    }
     void watch(std::int64_t tag, const std::string& key, const std::string& end) {
         WatchHub::Request request;
         request.key = key;
@@ -141,16 +165,7 @@ TEST_F(MachineAside, IsCarriedOutAgainByTheNextProcess) {
     work_();
     then_();
     EXPECT_EQ(machine_->store().keys(), 0);
-    // What was in no table yet is gone with its process: the last slices.
-    close();
-    {
-        Database::Options options;
-        options.directory = root_ / "0";
-        const auto db = Database::open(options);
-        ASSERT_TRUE(db);
-        EXPECT_TRUE((*db)->get(schema::revision_key(22, 0)));
-        EXPECT_FALSE((*db)->get(schema::revision_key(22, 19)));
-    }
+    EXPECT_TRUE(leaves_a_part_of_revision_22());
     open();
     EXPECT_EQ(machine_->applied().index.value(), 20U);
     EXPECT_EQ(machine_->store().keys(), 20);
@@ -161,6 +176,26 @@ TEST_F(MachineAside, IsCarriedOutAgainByTheNextProcess) {
     then_();
     EXPECT_EQ(deleted_, 20);
     EXPECT_EQ(machine_->store().revision(), 22);
+}
+
+TEST_F(MachineAside, ATransactionsDeletionsAreWrittenInSlicesToo) {
+    run_txn({"rb", "da2", "da1", "pb"});
+    EXPECT_EQ(machine_->store().keys(), 1);
+    EXPECT_TRUE(leaves_a_part_of_revision_22());
+    open();
+    EXPECT_EQ(machine_->store().keys(), 20);
+    EXPECT_EQ(machine_->store().revision(), 21);
+}
+
+TEST_F(MachineAside, ATransactionThatSeesItsWritesIsOneBatch) {
+    for (const auto& operations : std::vector<std::vector<std::string>>{
+             {"da", "ra"}, {"da1", "da"}, {"pb", "da"}}) {
+        index_ = 20;
+        run_txn(operations);
+        EXPECT_EQ(machine_->store().keys(), operations[0] == "pb" ? 1 : 0);
+        EXPECT_FALSE(leaves_a_part_of_revision_22()) << operations[0] << operations[1];
+        open();
+    }
 }
 
 }  // namespace

@@ -142,6 +142,16 @@ TEST_F(TableTransfer, AMemberThatFollowsTheLogDropsWhatItHasKept) {
     EXPECT_EQ(directories_in("to"), 1U);
 }
 
+TEST_F(TableTransfer, ASenderThatCannotLinkItsTablesSendsRecords) {
+    // A file is in the way of the first checkpoint.
+    ASSERT_TRUE(base::write_file_atomic(root_ / "from/checkpoint-1", ""));
+    EXPECT_GT(transfer(*prepare(), false).value(), kTables * kTableBytes / 2);
+    EXPECT_FALSE(fs::exists(root_ / "to/incoming"));
+    ASSERT_TRUE(base::write_file_atomic(root_ / "from/checkpoint-2", ""));
+    ASSERT_TRUE(transfer(*prepare()));
+    EXPECT_EQ(to_->store().hash(0).value(), from_->store().hash(0).value());
+}
+
 TEST_F(TableTransfer, OnlyTablesAreWritten) {
     TableReceiver receiver(Files::of_system(), root_ / "to/incoming");
     const std::string table = base::read_file(largest_file_in("from/0")).value();
