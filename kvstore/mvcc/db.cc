@@ -81,6 +81,7 @@ void Database::freeze() {
 
 void Database::thaw() {
     pinned_.reset();
+    paused_ = true;  // what the fork has written may call for a pause
 }
 
 void Database::fail(const base::Error& error) const {

@@ -180,7 +180,18 @@ std::uint64_t Database::Level::number(const char* property) const {
     return db_->GetProperty(property, &text) ? std::strtoull(text.c_str(), nullptr, 10) : 0;
 }
 
+void Database::Level::await_fewer_tables(std::uint64_t count) {
+    constexpr int kPauseMicros = 10'000;
+    if (is_simulated() || uncompacted() < count) return;
+    const TablesEnv::Unheld unheld(env_);
+    // After an error in the background, which every write returns, LevelDB merges no more.
+    leveldb::WriteBatch empty;
+    while (uncompacted() >= count && env_.is_patient() && db_->Write({}, &empty).ok())
+        env_.SleepForMicroseconds(kPauseMicros);
+}
+
 base::Status Database::Level::write_memtable() {
+    await_fewer_tables(Pacer::kMostTables);
     // LevelDB silently drops the request if it groups it with another thread's write.
     const std::uint64_t before = TablesEnv::own_memtable_switches();
     while (TablesEnv::own_memtable_switches() == before) {
@@ -212,6 +223,8 @@ std::uint64_t Database::Level::size_of(std::string_view first, std::string_view 
 
 base::Status Database::Level::merge(std::string_view first, std::string_view last) {
     before_waiting();
+    // LevelDB compacts nothing else during a merge that was asked for.
+    await_fewer_tables(Pacer::kManyTables);
     const TablesEnv::Unheld unheld(env_);
     leveldb::WriteBatch batch;
     if (is_young()) {

@@ -104,6 +104,9 @@ class Database::Level {
     std::uint64_t planned_at = 0;
 
   private:
+    // Until fewer are uncompacted(). LevelDB would wait for that before it starts a new memtable,
+    // and with it every later write, also those of the loop.
+    void await_fewer_tables(std::uint64_t count);
     // Some level has more than it should, so that LevelDB would merge it, and there is room for
     // that.
     bool should_merge();
