@@ -9,14 +9,16 @@
 namespace kvstore {
 namespace {
 
-// Sorts the records of versions by their place. Of a key that etcd has changed twice in one
-// revision, the last change counts.
+// Sorts the records of versions by their place, which is a schema::version_key(). Of a key that
+// etcd has changed twice in one revision, the last change counts.
 class ByPlace {
   public:
     explicit ByPlace(const std::string& directory) : sorter_(directory) {}
 
-    base::Status add(std::string place, std::int64_t sub, std::string_view record) {
-        base::append_be(&place, ~sub);
+    base::Status add(const SnapshotFile::Version& version, std::string_view record) {
+        // No place is a prefix of another, so what follows it does not change their order.
+        std::string place = schema::version_key(version.record.key, version.revision);
+        base::append_be(&place, ~version.sub);
         return sorter_.add(place, record);
     }
     base::Status finish() { return sorter_.finish(); }
@@ -71,21 +73,24 @@ class BulkLoad {
     base::Status take(const SnapshotFile::Version& version) {
         RecordView record = version.record;
         if (record.key.empty()) return {};
-        if (std::exchange(revision_, version.revision) != version.revision) TRY_VOID(write_large());
+        if (version.revision != revision_) TRY_VOID(write_large());
+        revision_ = version.revision;
         std::string bytes = version.is_deletion ? "" : record.encode();
         record.apart = !version.is_deletion && record.value.size() > schema::kMostInline;
         if (record.apart) {
-            TRY_VOID(large_.add(schema::large_key(record.key, revision_), version.sub, bytes));
+            TRY_VOID(large_.add(version, bytes));
             bytes = record.encode_head();
         }
-        return versions_.add(schema::version_key(record.key, revision_), version.sub, bytes);
+        return versions_.add(version, bytes);
     }
 
-    // Large values are in the order of revisions, like the file, so one revision is sorted at a time.
+    // Large values are in the order of revisions, like the file, so one revision is sorted at a
+    // time.
     base::Status write_large() {
         TRY_VOID(large_.finish());
         while (large_.valid()) {
-            TRY_VOID(tables_.add(large_.place(), large_.record()));
+            const std::string key = schema::version_user_key(large_.place());
+            TRY_VOID(tables_.add(schema::large_key(key, revision_), large_.record()));
             TRY_VOID(large_.next());
         }
         large_.clear();

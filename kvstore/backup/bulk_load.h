@@ -11,7 +11,8 @@
 namespace kvstore {
 
 // `directory` exists, and is empty. Returns how many keys live. The temporary files are there too,
-// and take about as much space as the file. Errors are those of the file, of Sorter and of the disk.
+// and take about as much space as the file. Errors are those of the file, of Sorter and of the
+// disk.
 base::Result<std::int64_t> load_versions(const SnapshotFile& file, const std::string& directory);
 
 }  // namespace kvstore

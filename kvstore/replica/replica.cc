@@ -98,8 +98,7 @@ void Replica::Impl::carry_out(raft::Effects effects) {
             f();
     }
     if (effects.repaired) {
-        LOG_INFO("replica",
-                 "repair complete: this member has all committed entries and votes again");
+        LOG_INFO("replica", "repair complete: this member votes again");
         wal->forget_damage();
     }
     for (const auto& read : effects.reads)

@@ -4,8 +4,8 @@
 //
 //     sound ──begin()──► unconfirmed ──confirm()──► confirmed ──end()──► sound
 //
-// Invariants: one repair lasts at a time, and only a confirmed one ends, unless it is withdrawn. The
-// driver is told of each beginning and each end.
+// Invariants: one repair lasts at a time, and only a confirmed one ends, unless it is withdrawn.
+// The driver is told of each beginning and each end.
 
 #include <optional>
 #include <utility>

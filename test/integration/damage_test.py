@@ -77,7 +77,7 @@ def a_record_in_the_middle_of_a_followers_log():
     flip(newest, used(newest) // 2)
     log = is_made_good(name, "the Raft log is corrupt")
     contains(log, "this member will not vote until it has been repaired")
-    contains(log, "repair complete: this member has all committed entries and votes again")
+    contains(log, "repair complete: this member votes again")
 
 
 def a_record_in_the_middle_of_the_leaders_log():
@@ -131,7 +131,7 @@ def all_that_a_member_had():
     c.cluster("kill-member", name)
     shutil.rmtree(f"{c.dir}/{name}/data")
     log = is_made_good(name, "this member ran before but its data is missing")
-    contains(log, "repair complete: this member has all committed entries and votes again")
+    contains(log, "repair complete: this member votes again")
 
 
 def the_log_alone():

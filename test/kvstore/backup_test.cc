@@ -249,6 +249,13 @@ TEST_F(SnapshotExportTest, ABulkLoadWritesWhatTakingEachVersionWould) {
             put(key, std::string(random.chance(1, 5) ? 3000 : 3, 'v'), random.chance(1, 3) ? 7 : 0);
         if (random.chance(1, 50)) put_three(std::to_string(i));
     }
+    etcdserverpb::TxnRequest prefixes;
+    for (const std::string& key : {std::string("job10"), std::string("job1"), std::string("job1\0", 5), std::string("job1\xFF")}) {
+        auto& one = *prefixes.add_success()->mutable_request_put();
+        one.set_key(key);
+        one.set_value(std::string(3000, 'v'));
+    }
+    ASSERT_TRUE(store_->txn(prefixes));
     ASSERT_TRUE(store_->compact(700));
     save();
     EXPECT_EQ(summary().keys, store_->keys());

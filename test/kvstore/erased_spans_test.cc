@@ -127,7 +127,9 @@ TEST_F(MergeErased, TheNextStartKnowsWhatWasErased) {
 
 TEST_F(MergeErased, ASlowReadFindsWhatHasNoSample) {
     delete_many_keys();
-    db_->put(schema::kMetaErased, "\x05" "cut");
+    db_->put(schema::kMetaErased,
+             "\x05"
+             "cut");
     db_->commit();
     restart();
     auto request = range_request("c", "d");
