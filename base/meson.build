@@ -10,6 +10,9 @@ base_lib = static_library('base', sources,
 base_dep = declare_dependency(link_with: base_lib, include_directories: inc_root,
   dependencies: [dep_boost, dep_openssl, dep_fmt, dep_threads])
 if with_programs
+  # Prints the page of a report as a raw string literal (page/page.h). The report's own script follows as an input.
+  page_parts = files('page/page.html', 'page/charts.js')
+  page_command = ['sh', '-c', '''printf 'R"page('; cat "$0"; echo '<script>'; cat "$1" "$2"; echo '</script>)page"' ''', '@INPUT@']
   # Apart, so that users of the libraries need no libsodium.
   secretbox_lib = static_library('secretbox', 'secretbox.cc', dependencies: [base_dep, dep_sodium])
   crash_lib = static_library('crash', 'crash.cc',

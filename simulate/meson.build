@@ -2,9 +2,7 @@
 simulate_store_lib = static_library('simulate_store', 'store.cc', dependencies: [base_dep, kv_core_dep])
 simulate_store_dep = declare_dependency(link_with: simulate_store_lib, dependencies: [base_dep, kv_core_dep])
 
-# The report's page, as a raw string literal.
-report_page = custom_target('report_page', input: ['report/report.html', 'report/report.js'], output: 'report_page.inc', capture: true,
-  command: ['sh', '-c', '''printf 'R"page('; cat "$0"; echo '<script>'; cat "$1"; echo '</script>)page"' ''', '@INPUT@'])
+report_page = custom_target('report_page', input: [page_parts, 'report/report.js'], output: 'report_page.inc', capture: true, command: page_command)
 sources = files(
   'input/archive.cc', 'input/documents.cc', 'input/field.cc', 'input/files.cc', 'input/input.cc', 'input/live.cc',
   'model/scenario.cc', 'input/trace.cc', 'model/completion.cc', 'model/dump.cc', 'model/load.cc', 'model/mirror.cc',

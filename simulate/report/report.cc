@@ -4,11 +4,11 @@
 #include <re2/re2.h>
 
 #include <algorithm>
-#include <boost/algorithm/string/replace.hpp>
 #include <cmath>
 
 #include "api/codec/json.h"
 #include "base/file.h"
+#include "base/page/page.h"
 
 namespace simulate {
 namespace {
@@ -32,9 +32,7 @@ std::string json_report(json::object report) {
 }
 
 std::string html_report(const json::object& report) {
-    // Without a "<", no name can end the script element that holds the data.
-    const std::string data = boost::replace_all_copy(json_report(report), "<", "\\u003c");
-    return boost::replace_first_copy(std::string(kPage), "REPORT_JSON", data);
+    return base::fill_page(kPage, json_report(report));
 }
 
 base::Result<json::array> read_runs(const std::string& file) {

@@ -1,10 +1,7 @@
-// Draws the report. Its data enters the page only as text nodes, never as markup.
-'use strict';
+// Draws the report of a simulation, with base/page/charts.js.
 
-const report = JSON.parse(document.getElementById('report').textContent);
 // Those that are shown. Of a check's trials, that is one at a time.
 let runs = report.runs;
-const COLORS = ['#2f7ed8', '#e08a1e', '#1f9e75', '#c2569b', '#7a67d8', '#8a8f3a'];
 const NOT_READY = '#d9534a';
 const CAUSES = new Map([
   ['EvictionByEvictionAPI', 'Evicted by a drain'],
@@ -13,95 +10,31 @@ const CAUSES = new Map([
   ['DeletionByPodGC', 'Node deleted'],
 ]);
 
-function fill(element, attributes, children) {
-  for (const [name, value] of Object.entries(attributes)) element.setAttribute(name, value);
-  for (const child of children.flat(Infinity)) element.append(child);
-  return element;
-}
-const html = (tag, attributes, ...children) => fill(document.createElement(tag), attributes, children);
-const svg = (tag, attributes, ...children) =>
-  fill(document.createElementNS('http://www.w3.org/2000/svg', tag), attributes, children);
-const styled = (style, text) => html('span', {class: style}, text);
-const tight = text => styled('tight', text);
-const counted = (count, noun) => `${count} ${noun}${count === 1 ? '' : 's'}`;
 const titled = (title, run) => [title, runs.length > 1 && run.name].filter(Boolean).join(' · ');
 const zoneName = zone => zone || 'no zone';
-
-function duration(seconds) {
-  if (seconds < 10) return `${Math.round(seconds * 10) / 10}s`;
-  const whole = Math.round(seconds);
-  return [[Math.floor(whole / 3600), 'h'], [Math.floor(whole / 60) % 60, 'm'], [whole % 60, 's']]
-    .filter(([amount]) => amount).flat().join('');
-}
-
-// `describe` gets the pointer's position as fractions of the element, and returns the lines to show.
-function withTooltip(element, describe) {
-  const tip = document.getElementById('tip');
-  element.onpointermove = event => {
-    const box = element.getBoundingClientRect();
-    const fraction = (offset, size) => Math.min(Math.max(offset / size, 0), 0.99999);
-    tip.textContent = describe(fraction(event.x - box.x, box.width), fraction(event.y - box.y, box.height)).join('\n');
-    tip.hidden = false;
-    tip.style.left = `${Math.min(event.x + 14, innerWidth - tip.offsetWidth - 20)}px`;
-    tip.style.top = `${event.y + 14}px`;
-  };
-  element.onpointerleave = () => { tip.hidden = true; };
-  return element;
-}
-
-const legend = entries => html('div', {class: 'legend'},
-  entries.map(([name, color]) => html('span', {}, html('i', {style: `background:${color}`}), name)));
 
 const percent = value => value === null ? 'absent' : value < 0 ? 'not ready' : `${value}%`;
 
 // `seriesOf(run)` returns [name, points] pairs. Two runs are overlaid, the first with dashes.
 function chart(seriesOf, format = String) {
-  const [left, top, width, height] = [42, 20, 520, 150];
-  const series = runs.flatMap(run => seriesOf(run).map(([name, points]) => ({run, name, points})));
-  const names = [...new Set(series.map(one => one.name))];
-  const seconds = Math.max(...runs.map(run => run.seconds));
-  const highest = Math.max(format === percent ? 100 : 4, ...series.map(one => Math.max(...one.points)));
-  const power = 10 ** Math.floor(Math.log10(highest / 4));
-  const yStep = [1, 2, 5, 10].map(n => n * power).find(n => highest / n <= 5);
-  const yMax = Math.ceil(highest / yStep) * yStep;
-  const xStep = [1, 5, 15, 30, 60, 120, 300, 900, 1800, 3600, 10800, 21600, 86400, 604800, 5184000]
-    .find(n => seconds / n <= 8);
-  const x = at => left + width * at / seconds;
-  const y = value => top + height * (1 - Math.max(value, 0) / yMax);
+  const all = runs.flatMap(run => seriesOf(run).map(([name, points]) => ({run, name, points})));
+  const names = [...new Set(all.map(one => one.name))];
   const color = name => COLORS[names.indexOf(name) % COLORS.length];
-
-  const plot = svg('svg', {viewBox: '0 0 580 192', role: 'img', 'aria-label': names.join(', ')});
-  for (let value = 0; value <= yMax; value += yStep) {
-    plot.append(svg('line', {x1: left, x2: left + width, y1: y(value), y2: y(value)}),
-      svg('text', {x: left - 6, y: y(value) + 4, 'text-anchor': 'end'}, format(value)));
-  }
-  for (let at = 0; at <= seconds; at += xStep) {
-    plot.append(svg('text', {x: x(at), y: top + height + 17, 'text-anchor': 'middle'}, duration(at)));
-  }
-  const labeled = [];
-  runs.at(-1).steps.forEach((step, i) => {
-    const at = x(step.started);
-    if (step.started === null || labeled.some(other => Math.abs(other - at) < 14)) return;
-    labeled.push(at);
-    plot.append(svg('line', {class: 'step', x1: at, x2: at, y1: top - 4, y2: top + height}),
-      svg('text', {x: at, y: top - 8, 'text-anchor': 'middle'}, i + 1));
-  });
-  series.forEach(({run, name, points}, i) => {
-    const known = n => typeof points[n] === 'number';
-    const d = points.map((value, n) =>
-      known(n) ? `${known(n - 1) ? 'L' : 'M'}${x(run.seconds * n / (points.length - 1))},${y(value)}` : '').join('');
+  const lines = all.map(({run, name, points}, i) => ({
+    name: titled(name, run),
+    color: color(name),
     // Dashes also keep lines visible that coincide.
-    const dashes = runs.length > 1 ? (run === runs[0] ? '3 3' : 'none') : ['none', '7 3', '2 3'][i % 3];
-    plot.append(svg('path', {d, stroke: color(name), 'stroke-dasharray': dashes}));
-  });
-  plot.append(withTooltip(svg('rect', {x: left, y: top, width, height, fill: 'transparent'}), across => [
-    duration(across * seconds),
-    ...series.filter(({run}) => across * seconds <= run.seconds).map(({run, name, points}) =>
-      `${titled(name, run)}: ${format(points[Math.round(across * seconds / run.seconds * (points.length - 1))])}`),
-  ]));
+    dashes: runs.length > 1 ? (run === runs[0] ? '3 3' : 'none') : ['none', '7 3', '2 3'][i % 3],
+    points: points.map((value, n) => [run.seconds * n / (points.length - 1), value]),
+  }));
   const key = legend(names.map(name => [name, color(name)]));
   if (runs.length > 1) key.append(styled('muted', `dashed: ${runs[0].name}`));
-  return [key, plot];
+  return [key, plot({
+    lines,
+    x: timeAxis(Math.max(...runs.map(run => run.seconds))),
+    y: linearAxis(Math.max(format === percent ? 100 : 4, ...all.map(one => Math.max(...one.points))), format),
+    marks: runs.at(-1).steps.map((step, i) => [step.started, i + 1]).filter(([at]) => at !== null),
+  })];
 }
 
 // One row of pixels for each node, grouped by zone.
@@ -129,35 +62,7 @@ function heatMap(run, resource) {
     html('div', {class: 'heat'}, groups, axis)];
 }
 
-// A long table shows its first rows, and can be filtered.
-function table(headings, rows, cellsOf, limit = 8) {
-  if (!rows?.length) return null;
-  const body = html('tbody', {});
-  const filter = html('input', {type: 'search', placeholder: `Filter ${rows.length} rows`, 'aria-label': 'Filter'});
-  const more = html('button', {});
-  const draw = () => {
-    const wanted = filter.value.toLowerCase();
-    const matches = row => cellsOf(row).some(cell => `${cell.textContent ?? cell}`.toLowerCase().includes(wanted));
-    const found = wanted ? rows.filter(matches) : rows;
-    body.replaceChildren(
-      ...found.slice(0, limit).map(row => html('tr', {}, cellsOf(row).map(cell => html('td', {}, cell)))));
-    more.hidden = found.length <= limit;
-    more.textContent = `Show more (${found.length - limit} left)`;
-  };
-  filter.hidden = rows.length <= limit;
-  filter.oninput = draw;
-  more.onclick = () => { limit *= 5; draw(); };
-  draw();
-  const head = html('thead', {}, html('tr', {}, headings.map(text => html('th', {}, text))));
-  return [filter, html('table', {}, head, body), more];
-}
-
-// What has no content is left out.
-const card = (title, content) => content ? html('div', {class: 'card'}, title ? html('h3', {}, title) : [], content) : [];
 const eachRun = (title, view) => runs.map(run => card(titled(title, run), view(run)));
-const columns = (...cards) => cards.flat(Infinity).length ? html('div', {class: 'columns'}, cards) : [];
-const section = (title, note, ...content) =>
-  content.flat(Infinity).length ? html('section', {'aria-label': title}, html('h2', {}, title), html('p', {}, note), content) : [];
 const descending = (rows, key) => [...rows].sort((a, b) => b[key] - a[key]);
 const timeline = names => chart(run => Object.entries(names).map(([key, name]) => [name, run.timeline[key]]));
 const badge = verdict => verdict ? styled(`badge ${{PASS: 'good', FAIL: 'bad'}[verdict] ?? 'unsure'}`, verdict) : [];
