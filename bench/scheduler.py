@@ -20,7 +20,7 @@ import time
 from collections.abc import Iterable, Iterator
 from typing import Any
 
-from bench.pods import cpu_of, wait
+from bench.rollouts import cpu_of, wait
 from harness import COXSWAIN, SOURCE, free_port
 from harness.api import Api, Refused, tls_context
 

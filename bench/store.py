@@ -103,6 +103,8 @@ def fill(url: str, keys: int, value_bytes: int) -> tuple[str, float, float]:
     if done.returncode != 0:
         raise LoadFailed(done.stderr)
     [target] = json.loads(done.stdout)["targets"]
+    if target["rows"][0]["errors"]:
+        raise LoadFailed(done.stderr)
     return target["prefix"], target["rows"][0]["per_second"], target["rows"][0]["latency_ms"]["max"]
 
 

@@ -8,7 +8,7 @@ import subprocess
 import sys
 import time
 
-from bench.pods import cpu_of, deployment, wait
+from bench.rollouts import cpu_of, deployment, wait
 from harness import COXCTL, Cluster
 from harness.api import Api
 

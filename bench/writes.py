@@ -14,7 +14,7 @@ import subprocess
 import tempfile
 import time
 
-from bench.pods import cpu_of, deployment
+from bench.rollouts import cpu_of, deployment
 from harness.api import PATCHES, Api
 
 SOURCE = pathlib.Path(__file__).resolve().parents[1]

@@ -18,13 +18,20 @@ coxswain_exe = executable('coxswain', sources,
   link_args: '-Wl,-z,max-page-size=0x200000',
   dependencies: [program_dep, dep_jemalloc, dep_cli, hosts_dep, kv_ports_dep, apiserver_dep, controllers_dep, hollow_nodes_dep, simulate_dep])
 
-# The clients that coxctl runs against a cluster.
+# The load generator. Its own CPU time is part of what a benchmark measures.
 sources = files(
-  'coxctl/bench/command.cc', 'coxctl/bench/load.cc', 'coxctl/bench/report.cc',
+  'coxctl/bench/api_operations.cc', 'coxctl/bench/driver.cc', 'coxctl/bench/latencies.cc', 'coxctl/bench/measurement.cc', 'coxctl/bench/store_channels.cc',
+  'coxctl/bench/store_operations.cc', 'coxctl/bench/store_watchers.cc', 'coxctl/bench/workload.cc')
+generator_lib = static_library('generator', sources, dependencies: host_commands_dep)
+
+# The clients that coxctl runs against a cluster.
+bench_page = custom_target('bench_page', input: [page_parts, 'coxctl/bench/report.js'], output: 'bench_page.inc', capture: true, command: page_command)
+sources = files(
+  'coxctl/bench/api_server.cc', 'coxctl/bench/command.cc', 'coxctl/bench/datastore.cc', 'coxctl/bench/report.cc', 'coxctl/bench/runs.cc', 'coxctl/bench/subject.cc', 'coxctl/bench/table.cc',
   'coxctl/chaos/chaos.cc', 'coxctl/chaos/command.cc', 'coxctl/chaos/counters.cc', 'coxctl/chaos/deployment.cc', 'coxctl/chaos/workload.cc',
   'coxctl/top/sample.cc', 'coxctl/top/sampler.cc', 'coxctl/top/terminal.cc', 'coxctl/top/top.cc', 'coxctl/top/view.cc')
 load_lib = static_library('coxctl_load', sources,
-  override_options: small, dependencies: [dep_cli, host_commands_dep, kv_history_clients_dep])
+  bench_page, link_with: generator_lib, override_options: small, dependencies: [dep_cli, host_commands_dep, kv_history_clients_dep])
 
 sources = files(
   'coxctl/admin_commands.cc', 'coxctl/balancer_commands.cc', 'coxctl/cluster_commands.cc', 'coxctl/coxctl.cc', 'coxctl/explain_command.cc',

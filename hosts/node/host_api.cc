@@ -19,14 +19,19 @@ base::Result<json::value> ApiEndpoint::call(const std::string& method, const std
     TRY(const auto response,
         http_call(url + path, tls, timeout, body.is_null() ? "" : api::json_text(body), method,
                   nullptr, token));
-    auto out = api::parse_json(response.text());
     const std::string request = method + " " + path;
-    if (response.status / 100 == 2) return out ? std::move(out) : out.error().with_context(request);
+    if (response.status / 100 != 2) return rejection_in(response).with_context(request);
+    auto out = api::parse_json(response.text());
+    return out ? std::move(out) : out.error().with_context(request);
+}
+
+base::Error rejection_in(const net::Response& response) {
+    const auto body = api::parse_json(response.text());
     k8s::io::apimachinery::pkg::apis::meta::v1::Status status;
     status.set_code(response.status);
-    status.set_reason(out ? string_at(*out, "/reason") : "");
-    status.set_message(out ? string_at(*out, "/message") : std::string(response.text()));
-    return api::from_status(std::move(status)).with_context(request);
+    status.set_reason(body ? string_at(*body, "/reason") : "");
+    status.set_message(body ? string_at(*body, "/message") : std::string(response.text()));
+    return api::from_status(std::move(status));
 }
 
 const json::value& value_at(const json::value& root, std::string_view pointer) {

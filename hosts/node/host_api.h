@@ -21,6 +21,9 @@ struct ApiEndpoint {
                                           const boost::json::value& body = nullptr) const;
 };
 
+// The error of such a rejection.
+base::Error rejection_in(const net::Response& response);
+
 // ApiEndpoint::call() on this node.
 base::Result<boost::json::value> call_api(const MasterHost& host, const std::string& method,
                                           const std::string& path,

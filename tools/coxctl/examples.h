@@ -177,6 +177,10 @@ coxctl import --from-snapshot etcd.db
 # Measure a temporary cluster of three members.
 coxctl bench
 coxctl bench put --clients 10,100 --value-bytes 4096 --endpoints 127.0.0.1:2379
+coxctl bench ycsb-a --rate 5000 --duration 1m --report bench.html
+coxctl bench --mix get=90,put=10 --keys 100000 --zipf --p99 10ms
+coxctl bench api --kubeconfig admin.kubeconfig
+coxctl bench pods --nodes 200
 coxctl top
 coxctl top --resources --sort bytes
 coxctl explain-scheduling web-0 -n shop

@@ -1,44 +1,134 @@
-// `coxctl bench`: its flags, its targets and its progress.
+// `coxctl bench`: its flags, and the servers that they select.
 
 #include <linux/magic.h>
 #include <sys/vfs.h>
-#include <unistd.h>
 
 #include <CLI/CLI.hpp>
 #include <boost/json.hpp>
+#include <cmath>
 #include <filesystem>
-#include <span>
+#include <fstream>
 
-#include "base/counted.h"
+#include "base/cgroup.h"
 #include "base/duration.h"
 #include "hosts/local/temporary_cluster.h"
-#include "hosts/node/host_store.h"
 #include "hosts/system/progress.h"
-#include "kvstore/proto/rpc.pb.h"
 #include "tools/coxctl/bench/report.h"
+#include "tools/coxctl/bench/runs.h"
+#include "tools/coxctl/bench/values.h"
 #include "tools/coxctl/commands.h"
 #include "tools/coxctl/store_client.h"
 
 namespace tools::bench {
 namespace {
 
-// That a get workload puts first, if there are none yet.
-constexpr std::int64_t kKeysToRead = 10'000;
-constexpr std::int64_t kBytesToRead = 16 << 20;  // if the values are large
+constexpr int kPodsPerNode = 100;
 
-const std::map<std::string, Workload> kWorkloads = {
-    {"put", Workload::kPut}, {"get", Workload::kGet}, {"watch", Workload::kWatch}};
-
+// What is not set is up to the workload.
 struct Flags {
-    std::vector<std::string> workloads = {"put", "get", "watch"};
-    std::vector<int> clients = {1, 500};
+    std::vector<std::string> workloads;
+    std::string mix;
+    std::optional<std::int64_t> keys;
+    bool is_zipf = false;
+    std::optional<int> value_bytes;
+    std::optional<int> batch;
+    std::optional<int> watchers;
+    int connections = 12;
+    bool is_serializable = false;
+
+    std::vector<int> clients;
+    std::vector<double> rates;
+    std::string p99;
     std::string duration = "3s";
-    Options options;
-    bool keeps_keys = false;
+    std::string warmup;
+    std::int64_t operations = 0;
+    std::optional<int> threads;
+
+    std::string kubeconfig;
+    int nodes = 100;
     std::vector<std::string> versus;
     net::TlsFiles versus_tls;
     std::string versus_user;
+    std::string report;
+    bool keeps_keys = false;
 };
+
+base::Result<std::vector<Workload>> workloads_of(const Flags& flags) {
+    std::vector<Workload> out;
+    const bool is_default = flags.workloads.empty() && !has_flag("--mix");
+    for (const std::string& name :
+         is_default ? std::vector<std::string>{"put", "get", "watch"} : flags.workloads)
+        std::ranges::move(Workload::named(name), std::back_inserter(out));
+    if (has_flag("--mix")) {
+        TRY(Mix mix, in_context(Mix::parse(flags.mix), "--mix"));
+        out.push_back({.name = "mix", .mix = std::move(mix)});
+    }
+    for (Workload& workload : out) {
+        if (workload.is_kubernetes != out[0].is_kubernetes ||
+            (workload.name == "pods") != (out[0].name == "pods"))
+            return base::invalid_argument(
+                fmt::format("{} and {} need different servers, so run them one after the other",
+                            out[0].name, workload.name));
+        const bool has_batches =
+            workload.mix.is_only(Operation::kInsert) || workload.mix.is_only(Operation::kRollout);
+        if (has_batches) workload.batch = flags.batch.value_or(workload.batch);
+        if (flags.batch && !has_batches && workload.name != "get")
+            return base::invalid_argument("--batch is for put, watch and pods, not for " +
+                                          workload.name);
+        // `--watchers` alone leaves put and get as they are.
+        if (workload.counts_events || workload.has_warmup)
+            workload.watchers = flags.watchers.value_or(workload.watchers);
+        if (workload.counts_events && workload.watchers == 0)
+            return base::invalid_argument(workload.name + " needs at least one of --watchers");
+        if (flags.is_zipf && workload.distribution == Distribution::kUniform)
+            workload.distribution = Distribution::kZipf;
+        workload.keys = flags.keys.value_or(workload.keys);
+        workload.value_bytes = flags.value_bytes.value_or(workload.value_bytes);
+        workload.operations = flags.operations;
+        workload.connections = flags.connections;
+        workload.is_serializable = flags.is_serializable;
+    }
+    return out;
+}
+
+base::Result<Plan> plan_of(const Flags& flags, const Workload& first) {
+    // With a schedule, this only bounds the memory.
+    constexpr int kScheduledClients = 10'000;
+    constexpr int kMostThreads = 8;
+    const bool is_scheduled = !flags.rates.empty() || !flags.p99.empty();
+    if (std::ranges::any_of(flags.rates, [](double rate) { return std::isnan(rate); }))
+        return base::invalid_argument("--rate: expected a number");
+    if (is_scheduled && flags.clients.size() > 1)
+        return base::invalid_argument(
+            "with --rate or --p99, --clients takes one number: the most requests in progress");
+    Plan out{.clients = flags.clients,
+             .rates = flags.rates,
+             .pace = {},
+             .warms_up_all = !flags.warmup.empty()};
+    out.peak_clients = first.is_kubernetes ? 50 : 500;
+    if (is_scheduled && !out.clients.empty())
+        out.peak_clients = std::min(out.peak_clients, out.clients[0]);
+    if (out.clients.empty())
+        out.clients =
+            is_scheduled ? std::vector{kScheduledClients} : std::vector{1, out.peak_clients};
+    TRY(out.pace.duration, base::parse_duration("--duration", flags.duration));
+    TRY(out.pace.warmup, base::parse_duration("--warmup", out.warms_up_all ? flags.warmup : "1s"));
+    const bool waits_for_pods = first.name == "pods" && !has_flag("--timeout-ms");
+    out.pace.timeout = waits_for_pods ? std::chrono::minutes(10) : call_timeout();
+    // The other cores are for servers on this machine.
+    out.pace.threads =
+        flags.threads.value_or(std::clamp(int(base::available_cores() / 2), 1, kMostThreads));
+    return out;
+}
+
+base::Result<double> p99_ms_of(const Flags& flags) {
+    if (flags.p99.empty()) return 0;
+    const auto nanoseconds = base::parse_go_duration(flags.p99);
+    if (nanoseconds.value_or(0) <= 0)
+        return base::invalid_argument(
+            fmt::format("--p99: expected a latency such as 10ms, but got {:?}", flags.p99));
+    return to_ms(Nanos(*nanoseconds));
+}
 
 // The first signal ends the load, so that the keys can be removed. A second one ends the process.
 void catch_interruptions() {
@@ -50,210 +140,280 @@ void catch_interruptions() {
     (void)std::signal(SIGPIPE, SIG_IGN);
 }
 
-// On a terminal, one line of standard error that is rewritten. Elsewhere, only its title.
-class ProgressLine {
+// The first subject, and that of --versus.
+class Servers {
   public:
-    explicit ProgressLine(std::string title) : title_(std::move(title)) {
-        if (!is_terminal_) say("{}", title_);
-    }
-    ~ProgressLine() { show(""); }
-    ProgressLine(const ProgressLine&) = delete;
-    ProgressLine& operator=(const ProgressLine&) = delete;
+    Servers(const Flags& flags, const Workload& first, base::Millis timeout)
+        : flags_(flags),
+          is_kubernetes_(first.is_kubernetes),
+          has_pods_(first.name == "pods"),
+          timeout_(timeout) {}
 
-    void update(std::int64_t count) { show(fmt::format("{}: {}", title_, with_commas(count))); }
-
-  private:
-    // Spaces erase the last text, because not every terminal knows an escape sequence for that.
-    void show(const std::string& text) {
-        const std::string erased(std::exchange(width_, text.size()), ' ');
-        if (is_terminal_) (void)std::fputs(("\r" + erased + "\r" + text).c_str(), stderr);
-    }
-
-    std::string title_;
-    std::size_t width_ = 0;  // of the text that is shown
-    bool is_terminal_ = ::isatty(STDERR_FILENO) != 0;
-};
-
-class Datastore {
-  public:
-    // Fails unless each endpoint responds, and all belong to one cluster. `name` may be empty.
-    static base::Result<Datastore> connect(const Target& target, std::string name) {
-        std::optional<Membership> first;
-        for (const net::Endpoint& endpoint : target.endpoints) {
-            const auto list = known_members(target.only(endpoint));
-            if (!list) return list.error().with_context(endpoint.to_string());
-            if (!first) first = *list;
-            if (list->cluster_id != first->cluster_id)
-                return base::invalid_argument(
-                    fmt::format("{0} and {1} belong to different clusters; to compare them, use "
-                                "--endpoints {0} "
-                                "--versus {1}",
-                                target.endpoints[0].to_string(), endpoint.to_string()));
+    base::Status connect(std::vector<std::string>* notes) {
+        TRY_VOID(check_flags());
+        if (!flags_.versus.empty()) {
+            TRY(subjects.emplace_back(), in_context(connect_versus(), "--versus"));
         }
-        Datastore out(target);
-        out.results_ = {.name = name.empty() ? target.endpoints[0].to_string() : std::move(name),
-                        .members = first->nodes.size(),
-                        .has_tls = target.tls.has_value(),
-                        .prefix = out.load_.prefix()};
-        return out;
-    }
-
-    const Results& results() const { return results_; }
-
-    base::Status add_row(const std::string& workload, int clients, const Options& options) {
-        const Workload kind = kWorkloads.at(workload);
-        if (kind == Workload::kGet && load_.keys() == 0) {
-            Options fill = options;
-            fill.operations = std::min(kKeysToRead, kBytesToRead / (fill.value_bytes + 1) + 1);
-            TRY_VOID(measure("Putting the keys to get", Workload::kPut, 100, fill));
-        }
-        const std::string what = workload + " with " + base::counted(clients, "client");
-        TRY(Measurement measured, measure("Measuring " + what, kind, clients, options));
-        if (measured.is_cut_short)
-            say("{} ended early, so that {} stays far from its quota.", what, results_.name);
-        if (measured.client_cpu_share > 0.9)
-            say("{} kept coxctl's own core busy, so {} may be faster.", what, results_.name);
-        results_.rows.push_back({workload, clients, std::move(measured)});
+        // A variable may have been exported for daily work on a production cluster.
+        if (!is_aimed()) TRY_VOID(start_temporary(notes));
+        TRY(auto first, connect_first());
+        subjects.insert(subjects.begin(), std::move(first));
         return {};
     }
 
-    base::Status remove_keys() {
-        ProgressLine progress("Removing the keys from " + results_.name);
-        progress.update(load_.keys());
-        const base::Status removed = load_.remove_keys();
-        if (removed) return {};
-        return removed.error().with_context(
-            fmt::format("{} may still have keys; remove them with coxctl del --prefix {}",
-                        results_.name, load_.prefix()));
+    // The temporary cluster is removed as a whole.
+    std::span<const std::unique_ptr<Subject>> lasting() const {
+        return std::span(subjects).subspan(temporary_ ? 1 : 0);
     }
+
+    std::vector<std::unique_ptr<Subject>> subjects;
 
   private:
-    explicit Datastore(const Target& target) : load_(target) {}
-
-    base::Result<Measurement> measure(const std::string& title, Workload workload, int clients,
-                                      Options options) {
-        ProgressLine progress(title + " on " + results_.name);
-        options.on_progress = [&](std::int64_t count) {
-            progress.update(count);
-            return g_is_interrupted == 0;
-        };
-        return load_.measure(workload, clients, options);
+    static bool is_aimed() {
+        return std::ranges::any_of(
+            std::array{"--cluster", "--endpoints", "--host-dir", "--kubeconfig"}, has_flag);
     }
 
-    Load load_;
-    Results results_;
+    base::Status check_flags() const {
+        if (has_pods_ && (is_aimed() || !flags_.versus.empty()))
+            return base::invalid_argument(
+                "pods runs only on a temporary cluster, because real nodes would start its pods");
+        if (has_pods_ && flags_.operations > std::int64_t{flags_.nodes} * kPodsPerNode)
+            return base::invalid_argument(fmt::format(
+                "{} pods do not fit on {} nodes; raise --nodes", flags_.operations, flags_.nodes));
+        if (!has_pods_ && has_flag("--nodes"))
+            return base::invalid_argument("--nodes is for the workload pods");
+        for (const char* flag : {"--user", "--cacert", "--cert", "--key-file"})
+            if (has_flag(flag) && !is_aimed())
+                return base::invalid_argument(fmt::format(
+                    "{} needs --endpoints; without it, a temporary cluster is measured", flag));
+        if (is_kubernetes_ && (has_flag("--endpoints") || has_flag("--host-dir")))
+            return base::invalid_argument(
+                "the workloads of the API take --kubeconfig or --cluster");
+        if (!is_kubernetes_ && has_flag("--kubeconfig"))
+            return base::invalid_argument(
+                "--kubeconfig is for the workloads of the API, as in coxctl bench api");
+        return {};
+    }
+
+    base::Result<std::unique_ptr<Subject>> connect_local(const Cluster& cluster,
+                                                         const std::string& name) const {
+        if (!is_kubernetes_) return connect_datastore(target_of(cluster), name);
+        TRY(api::Kubeconfig kubeconfig, api::read_kubeconfig(cluster.kubeconfig_path()));
+        // Separate API servers are not among the members' processes.
+        auto processes = cluster.processes().empty() ? metrics_pages(target_of(cluster))
+                                                     : std::vector<MetricsPage>();
+        return connect_api({std::move(kubeconfig), timeout_, name, std::move(processes),
+                            std::int64_t{flags_.nodes} * kPodsPerNode});
+    }
+
+    base::Result<std::unique_ptr<Subject>> connect_through(const std::string& file) const {
+        TRY(api::Kubeconfig kubeconfig, api::read_user_kubeconfig(file, ""));
+        return connect_api({std::move(kubeconfig), timeout_});
+    }
+
+    base::Result<std::unique_ptr<Subject>> connect_versus() const {
+        if (flags_.versus.size() == 1 && std::filesystem::is_directory(flags_.versus[0])) {
+            TRY(const Cluster cluster, Cluster::open(flags_.versus[0]));
+            return connect_local(cluster, "");
+        }
+        if (is_kubernetes_) return connect_through(flags_.versus[0]);
+        TRY(const Target target, make_target(flags_.versus, flags_.versus_tls, flags_.versus_user));
+        return connect_datastore(target, "");
+    }
+
+    base::Result<std::unique_ptr<Subject>> connect_first() const {
+        if (temporary_) return connect_local(temporary_->cluster, "the temporary cluster");
+        if (has_flag("--kubeconfig")) return connect_through(flags_.kubeconfig);
+        if (is_kubernetes_) {
+            TRY(const Cluster cluster, open_local_cluster());
+            return connect_local(cluster, "");
+        }
+        TRY(const Target store, target());
+        return connect_datastore(store, "");
+    }
+
+    base::Status start_temporary(std::vector<std::string>* notes) {
+        say("Starting a temporary cluster of three members.");
+        // A comparison is fair only if both or neither have TLS.
+        ClusterOptions options{
+            .members = 3, .insecure = !subjects.empty() && !subjects[0]->description().has_tls};
+        if (has_pods_) {
+            options.hollow_nodes = flags_.nodes;
+            // The members' metrics then include the controllers and the scheduler.
+            options.extra_flags = {"role-isolation: none"};
+        }
+        TRY(temporary_, TemporaryCluster::start({.cluster = std::move(options)}));
+        struct statfs disk {};
+        if (temporary_ && ::statfs(temporary_->directory->path().c_str(), &disk) == 0 &&
+            disk.f_type == TMPFS_MAGIC)
+            notes->emplace_back(
+                "The temporary cluster's data is in memory, where fsync costs nothing. Set TMPDIR "
+                "to measure a disk.");
+        return {};
+    }
+
+    const Flags& flags_;
+    const bool is_kubernetes_;
+    const bool has_pods_;
+    const base::Millis timeout_;
+    std::optional<TemporaryCluster> temporary_;
 };
 
-base::Result<Datastore> connect_versus(const Flags& flags) {
-    if (flags.versus.size() == 1 && std::filesystem::is_directory(flags.versus[0])) {
-        TRY(const Cluster cluster, Cluster::open(flags.versus[0]));
-        return Datastore::connect(target_of(cluster), "");
-    }
-    TRY(const Target target, make_target(flags.versus, flags.versus_tls, flags.versus_user));
-    return Datastore::connect(target, "");
-}
-
-base::Result<TemporaryCluster> start_temporary_cluster(bool has_tls) {
-    say("Starting a temporary cluster of three members.");
-    TRY(TemporaryCluster out,
-        TemporaryCluster::start({.cluster = {.members = 3, .insecure = !has_tls}}));
-    struct statfs disk {};
-    if (::statfs(out.directory->path().c_str(), &disk) == 0 && disk.f_type == TMPFS_MAGIC)
-        say("Its data is in memory, where fsync costs nothing. Set TMPDIR to measure a disk.");
-    return out;
-}
-
-base::Status measure_all(std::vector<Datastore>& datastores, const Flags& flags) {
-    // They take turns, because the machine may be slower a minute later.
-    for (const std::string& workload : flags.workloads)
-        for (const int clients : flags.clients)
-            for (Datastore& datastore : datastores)
-                TRY_VOID(datastore.add_row(workload, clients, flags.options));
-    return {};
-}
-
-void print_results(const std::vector<Datastore>& datastores) {
-    std::vector<Results> results;
-    results.reserve(datastores.size());
-    for (const Datastore& datastore : datastores)
-        results.push_back(datastore.results());
-    if (as_json())
-        print_json(to_json(results));
-    else
-        fmt::print("{}", format_table(results));
+void add_general_notes(Results* results) {
+    for (const TargetResults& target : results->targets)
+        if (const Description& it = target.description; it.endpoints < it.members)
+            results->notes.push_back(
+                fmt::format("The CPU time of {} is that of only {} of its {} members.", it.name,
+                            it.endpoints, it.members));
 #ifndef __OPTIMIZE__
-    say("This build is not optimized, and several times slower than that of tools/dev build.");
+    results->notes.emplace_back(
+        "This build is not optimized, and several times slower than that of tools/dev build.");
 #endif
 }
 
-base::Status run_bench(Flags flags) {
-    TRY(flags.options.duration, base::parse_duration("--duration", flags.duration));
-    std::vector<Datastore> datastores;
-    if (!flags.versus.empty()) {
-        TRY(auto versus, in_context(connect_versus(flags), "--versus"));
-        datastores.push_back(std::move(versus));
-    }
-    std::optional<TemporaryCluster> temporary;
-    // A variable may have been exported for daily work on a production datastore.
-    if (std::ranges::none_of(std::array{"--cluster", "--endpoints", "--host-dir"}, has_flag)) {
-        // A comparison is fair only if both or neither have TLS.
-        TRY(temporary,
-            start_temporary_cluster(datastores.empty() || datastores[0].results().has_tls));
-    }
-    TRY(const Target first, temporary ? target_of(temporary->cluster) : target());
-    TRY(Datastore connected, Datastore::connect(first, temporary ? "the temporary cluster" : ""));
-    datastores.insert(datastores.begin(), std::move(connected));
+base::Status write_report(const std::string& path, const std::string& text,
+                          std::ios::openmode mode) {
+    if ((std::ofstream(path, mode) << text).flush()) return {};
+    return base::errno_error(errno, "--report " + path);
+}
 
-    // The temporary cluster is removed as a whole.
-    const auto lasting = std::span(datastores).subspan(temporary ? 1 : 0);
-    for (const Datastore& datastore : lasting)
-        say("The keys on {} have the prefix {}.", datastore.results().name,
-            datastore.results().prefix);
-    catch_interruptions();
-    base::Status outcome = measure_all(datastores, flags);
-    for (Datastore& datastore : lasting) {
-        const base::Status removed = flags.keeps_keys ? base::Status() : datastore.remove_keys();
-        if (!removed && !outcome) say("coxctl: {}", outcome.error().message);
-        if (!removed) outcome = removed;
+// Before the load, whose results would be lost.
+base::Status check_report(const std::string& path) {
+    std::error_code ignored;
+    const bool is_new = !std::filesystem::exists(std::filesystem::symlink_status(path, ignored));
+    TRY_VOID(write_report(path, "", std::ios::app));
+    if (is_new) std::filesystem::remove(path, ignored);
+    return {};
+}
+
+base::Status show(const Results& results, const Flags& flags) {
+    if (results.targets[0].rows.empty()) return {};
+    base::Status written = flags.report.empty()
+                               ? base::Status()
+                               : write_report(flags.report, to_html(results), std::ios::trunc);
+    try {
+        if (as_json())
+            print_json(to_json(results));
+        else
+            fmt::print("{}", format_table(results));
+    } catch (const std::system_error& error) {
+        // The terminal may be gone, and the keys are still to be removed.
+        return base::internal_error(error.what());
     }
-    if (outcome) print_results(datastores);
+    for (const std::string& note : results.notes)
+        say("{}", note);
+    return written;
+}
+
+base::Status run_bench(const Flags& flags) {
+    Results results;
+    TRY(results.workloads, workloads_of(flags));
+    TRY(results.p99_ms, p99_ms_of(flags));
+    TRY(const Plan plan, plan_of(flags, results.workloads[0]));
+    if (!flags.report.empty()) TRY_VOID(check_report(flags.report));
+    Servers servers(flags, results.workloads[0], plan.pace.timeout);
+    TRY_VOID(servers.connect(&results.notes));
+    for (const auto& subject : servers.subjects)
+        results.targets.push_back({subject->description()});
+    for (const auto& subject : servers.lasting())
+        say("The {} on {} have the prefix {}.",
+            results.workloads[0].is_kubernetes ? "ConfigMaps" : "keys", subject->description().name,
+            subject->description().prefix);
+    results.started_at = std::time(nullptr);
+    results.cores = base::available_cores();
+    add_general_notes(&results);
+    catch_interruptions();
+
+    base::Status outcome = measure_all(servers.subjects, plan, &results);
+    const auto keep_last_error = [&outcome](const base::Status& next) {
+        if (!next && !outcome) say("coxctl: {}", outcome.error().message);
+        if (!next) outcome = next;
+    };
+    keep_last_error(show(results, flags));
+    for (const auto& subject : servers.lasting())
+        if (!flags.keeps_keys) keep_last_error(subject->clean_up());
     return outcome;
 }
 
-void add_load_flags(CLI::App* command, Flags& flags) {
-    Options& options = flags.options;
-    constexpr int kMost = 1'000'000;
-    command->add_option("workload", flags.workloads, "What to measure. Default: all three.")
-        ->check(CLI::IsMember({"put", "get", "watch"}));
+constexpr int kMost = 1'000'000;
+
+void add_workload_flags(CLI::App* command, Flags& flags) {
+    command
+        ->add_option("workload", flags.workloads, "What to measure. Default: put, get and watch.")
+        ->check(CLI::IsMember(Workload::names()));
+    command->add_option("--mix", flags.mix,
+                        "A workload of your own, as in get=90,put=10. The operations are get, put, "
+                        "insert, create, cas, rmw, range, delete, lease, watch, queue and lock.");
+    command
+        ->add_option("--keys", flags.keys,
+                     "Number of keys, queues or locks from which operations choose.")
+        ->check(CLI::Range(std::int64_t{1}, std::int64_t{1'000'000'000}));
+    command->add_flag("--zipf", flags.is_zipf,
+                      "Choose keys with a Zipf distribution, instead of a uniform one.");
+    command
+        ->add_option("--value-bytes", flags.value_bytes,
+                     "Size of each value, which is random. Default: 256, or that of the workload.")
+        ->check(CLI::Range(0, kMaxValueBytes));
+    command
+        ->add_option(
+            "--batch", flags.batch,
+            "Number of keys in each transaction of put and watch, or of pods in each Deployment.")
+        ->check(CLI::Range(1, kMost));
+    command
+        ->add_option("--watchers", flags.watchers,
+                     "Number of watches that receive each write. Default: 48 for watch.")
+        ->check(CLI::Range(0, kMost));
+    add_number(command, "--connections", flags.connections,
+               "Number of connections, rounded up to a multiple of the endpoints.", 1, 1000);
+    command->add_flag("--serializable", flags.is_serializable,
+                      "Read from each member's own data, without a quorum.");
+    add_number(command, "--nodes", flags.nodes, "Number of hollow nodes for the workload pods.", 1,
+               5000);
+}
+
+void add_pace_flags(CLI::App* command, Flags& flags) {
     command
         ->add_option("--clients", flags.clients,
-                     "Numbers of concurrent requests. Each workload is measured with each number.")
+                     "Numbers of concurrent requests. Each workload is measured with each number. "
+                     "Default: 1,500, and 1,50 for Kubernetes.")
         ->delimiter(',')
-        ->check(CLI::Range(1, kMost))
-        ->default_str("1,500");
+        ->check(CLI::Range(1, kMost));
+    auto* rate = command
+                     ->add_option("--rate", flags.rates,
+                                  "Operations a second, sent on a schedule whatever the servers "
+                                  "do. Each workload is measured at each rate.")
+                     ->delimiter(',')
+                     ->check(CLI::Range(0.01, 1e8));
+    auto* p99 = command
+                    ->add_option("--p99", flags.p99,
+                                 "Find the highest rate at which the 99th percentile stays within "
+                                 "this latency, such as 10ms.")
+                    ->excludes(rate);
     auto* duration =
         add_text(command, "--duration", flags.duration,
                  "Time for each row. A row ends earlier if it would fill the datastore.");
+    auto* warmup = command->add_option("--warmup", flags.warmup,
+                                       "Time of load before each row that is not measured. "
+                                       "Default: 1s, but none for put, get, watch and pods.");
     command
-        ->add_option("--operations", options.operations,
-                     "Number of puts or gets for each row, instead of a duration.")
+        ->add_option("--operations", flags.operations,
+                     "Number of operations for each row, instead of a duration.")
         ->check(CLI::Range(std::int64_t{1}, std::int64_t{1} << 31))
-        ->excludes(duration);
-    add_number(command, "--value-bytes", options.value_bytes,
-               "Size of each value, which is random.", 0, 16 << 20);
-    add_number(command, "--batch", options.batch, "Number of puts in each transaction.", 1, kMost);
-    add_number(command, "--watchers", options.watchers, "Number of watches that receive each put.",
-               1, kMost);
-    add_number(command, "--connections", options.connections,
-               "Number of connections, rounded up to a multiple of the endpoints.", 1, 1000);
-    command->add_flag("--serializable", options.is_serializable,
-                      "Read from each member's own data, without a quorum.");
-    command->add_flag("--keep", flags.keeps_keys, "Do not remove the keys in the end.");
+        ->excludes(duration, warmup, p99);
+    command
+        ->add_option("--threads", flags.threads,
+                     "Number of threads that send the load. Default: half of the cores, at most 8.")
+        ->check(CLI::Range(1, 256));
 }
 
-void add_versus_flags(CLI::App* command, Flags& flags) {
+void add_target_flags(CLI::App* command, Flags& flags) {
+    command
+        ->add_option("--kubeconfig", flags.kubeconfig,
+                     "Measure the API server of this kubeconfig's current context.")
+        ->check(CLI::ExistingFile);
     auto* versus = add_list(command, "--versus", flags.versus,
-                            "Also measure a second datastore: its endpoints, or the "
+                            "Also measure a second cluster: its endpoints, its kubeconfig, or the "
                             "directory of a local cluster.");
     const auto add = [&](const char* name, std::string& value, std::string_view like) {
         command->add_option(name, value, fmt::format("As {}, for the endpoints of --versus.", like))
@@ -263,6 +423,9 @@ void add_versus_flags(CLI::App* command, Flags& flags) {
     add("--versus-cert", flags.versus_tls.certificate, "--cert");
     add("--versus-key-file", flags.versus_tls.key, "--key-file");
     add("--versus-user", flags.versus_user, "--user");
+    command->add_option("--report", flags.report,
+                        "Also write the results to this file, as an HTML page with charts.");
+    command->add_flag("--keep", flags.keeps_keys, "Do not remove the keys or objects in the end.");
 }
 
 }  // namespace
@@ -270,11 +433,13 @@ void add_versus_flags(CLI::App* command, Flags& flags) {
 
 void tools::add_bench_command(CLI::App& app) {
     auto flags = std::make_shared<bench::Flags>();
-    CLI::App* command = store_command(
-        app, "bench",
-        "Measure the rates and latencies of puts, gets and watches. Without --cluster or "
-        "--endpoints, it starts a temporary cluster. It works with any etcd v3 server.",
-        [flags] { return bench::run_bench(*flags); });
-    bench::add_load_flags(command, *flags);
-    bench::add_versus_flags(command, *flags);
+    CLI::App* command =
+        store_command(app, "bench",
+                      "Measure the rates and latencies of any etcd v3 datastore or Kubernetes API "
+                      "server. Without "
+                      "--cluster, --endpoints or --kubeconfig, it starts a temporary cluster.",
+                      [flags] { return bench::run_bench(*flags); });
+    bench::add_workload_flags(command, *flags);
+    bench::add_pace_flags(command, *flags);
+    bench::add_target_flags(command, *flags);
 }

@@ -1,43 +1,47 @@
 #pragma once
-// A histogram of latencies, whose size does not depend on their number. Pure.
+// Latencies: a histogram whose size does not depend on the number of its samples. Pure.
 
-#include <algorithm>
 #include <chrono>
-#include <cmath>
 #include <cstdint>
+#include <utility>
 #include <vector>
 
 namespace tools::bench {
 
+using Nanos = std::chrono::nanoseconds;
+
 class Latencies {
   public:
-    void add(std::chrono::nanoseconds latency) {
-        const double ns = std::max(1.0, double(latency.count()));
-        const auto bucket = std::size_t(std::ceil(std::log(ns) * kBucketsPerE));
-        if (bucket >= buckets_.size()) buckets_.resize(bucket + 1);
-        ++buckets_[bucket];
-        ++count_;
-        longest_ns_ = std::max(longest_ns_, ns);
-    }
+    void add(Nanos latency, std::int64_t count = 1);
+    void merge(const Latencies& other);
+
+    // A client that waits sends nothing. For each sample above `stall`, this adds the requests that
+    // its client would have sent meanwhile, one in each `interval`, with the time that was left of
+    // the wait. Returns their number.
+    std::int64_t add_held_back(Nanos stall, Nanos interval);
 
     std::int64_t count() const { return count_; }
-
-    // The latency, in milliseconds, that `percent` of them do not exceed. It is up to 1% too high,
-    // but exact for 100. It is 0 if there are none.
-    double percentile_ms(double percent) const {
-        auto missing = std::int64_t(std::ceil(double(count_) * percent / 100));
-        std::size_t bucket = 0;
-        while (bucket < buckets_.size() && (missing -= buckets_[bucket]) > 0)
-            ++bucket;
-        return std::min(std::exp(double(bucket) / kBucketsPerE), longest_ns_) / 1e6;
-    }
+    // The latency that `percent` of the samples do not exceed. It is up to 0.5% too high, but exact
+    // for 100. It is 0 if there are none.
+    Nanos percentile(double percent) const;
+    double percentile_ms(double percent) const;
+    // The buckets that have samples, in order: the highest latency of each, and its count.
+    std::vector<std::pair<Nanos, std::int64_t>> buckets() const;
 
   private:
-    static constexpr double kBucketsPerE = 101;  // each is less than 1% wider than the one before
+    Nanos top_of(std::size_t bucket) const;
 
     std::vector<std::int64_t> buckets_;
     std::int64_t count_ = 0;
-    double longest_ns_ = 0;
+    Nanos longest_{0};
 };
+
+inline double to_ms(Nanos time) {
+    return std::chrono::duration<double, std::milli>(time).count();
+}
+
+inline double to_seconds(Nanos time) {
+    return std::chrono::duration<double>(time).count();
+}
 
 }  // namespace tools::bench

@@ -4,81 +4,136 @@
 
 #include <boost/json.hpp>
 
-#include "base/counted.h"
+#include "api/codec/json.h"
+#include "base/page/page.h"
+#include "base/version.h"
 
 namespace tools::bench {
 namespace {
 
-double rate_of(const Row& row) {
-    return double(row.measurement.count) / row.measurement.seconds;
+namespace json = boost::json;
+
+constexpr std::string_view kPage =
+#include "tools/bench_page.inc"
+    ;
+
+json::object percentiles_of(const Latencies& latencies) {
+    json::object out;
+    for (const double percent : {50.0, 90.0, 99.0, 99.9})
+        out[fmt::format("p{}", percent)] = latencies.percentile_ms(percent);
+    out["max"] = latencies.percentile_ms(100);
+    return out;
 }
 
-std::string format_cells(std::string_view rate, const std::array<std::string, 3>& latencies) {
-    return fmt::format("{:>13}{:>8}{:>8}{:>8}", rate, latencies[0], latencies[1], latencies[2]);
+json::array histogram_of(const Latencies& latencies) {
+    json::array out;
+    for (const auto& [top, count] : latencies.buckets())
+        out.push_back(json::array{to_ms(top), count});
+    return out;
 }
 
-std::string format_cells(const Row& row) {
-    const auto at = [&](double percent) {
-        const double ms = row.measurement.latencies.percentile_ms(percent);
-        return fmt::format("{:.{}f}", ms, ms < 10 ? 2 : ms < 100 ? 1 : 0);
+json::object to_json(const Series& series) {
+    json::object out{{"interval_seconds", to_seconds(series.interval())}};
+    const auto add = [&](const char* name, auto value_of) {
+        json::array& values = out[name].emplace_array();
+        for (const Series::Slot& slot : series.slots())
+            values.push_back(json::value(value_of(slot)));
     };
-    return format_cells(with_commas(std::llround(rate_of(row))), {at(50), at(99), at(100)});
+    add("count", [](const Series::Slot& slot) { return slot.count; });
+    add("errors", [](const Series::Slot& slot) { return slot.errors; });
+    for (const auto& column :
+         {std::pair("p50_ms", 50), std::pair("p99_ms", 99), std::pair("max_ms", 100)})
+        add(column.first, [&](const Series::Slot& slot) {
+            return slot.latencies.count() > 0
+                       ? json::value(slot.latencies.percentile_ms(column.second))
+                       : json::value();
+        });
+    return out;
+}
+
+json::object to_json(const Row& row) {
+    const Measurement& measured = row.measurement;
+    const Latencies latencies = measured.latencies();
+    json::object kinds;
+    for (const auto& [name, kind] : measured.kinds)
+        kinds[name] = {{"samples", kind.latencies.count()},
+                       {"latency_ms", percentiles_of(kind.latencies)}};
+    json::object errors;
+    for (const auto& [code, alike] : measured.errors)
+        errors[code] = {{"count", alike.count}, {"example", alike.example}};
+    json::object out{{"workload", row.workload},
+                     {"clients", row.clients},
+                     {"count", measured.count},
+                     {"warmup_count", measured.warmup_count},
+                     {"seconds", measured.seconds},
+                     {"per_second", measured.per_second()},
+                     {"latency_ms", percentiles_of(latencies)},
+                     {"operations", kinds},
+                     {"errors", errors},
+                     {"misses", measured.misses},
+                     {"held_back", measured.held_back},
+                     {"threads", measured.threads},
+                     {"client_cpu_share", measured.client_cpu_share}};
+    if (const auto cpu_us = measured.server_cpu_us()) out["server_cpu_us"] = *cpu_us;
+    if (row.rate > 0) out["target_per_second"] = row.rate;
+    if (row.rate > 0) out["late_ms"] = percentiles_of(measured.lateness);
+    if (row.holds) out["holds"] = *row.holds;
+    out["series"] = to_json(measured.series);
+    out["histogram"] = histogram_of(latencies);
+    return out;
+}
+
+json::object to_json(const TargetResults& target, const Results& results) {
+    const Description& it = target.description;
+    json::object out{
+        {"name", it.name}, {"tls", it.has_tls}, {"version", it.version}, {"prefix", it.prefix}};
+    if (it.members > 0) out["members"] = it.members;
+    if (results.p99_ms > 0) {
+        json::object& highest = out["searches"].emplace_object();
+        for (const Row& row : target.rows)
+            highest[row.workload] = {
+                {"highest_target_per_second", target.highest_rate(row.workload)},
+                {"finished", target.searched.contains(row.workload)}};
+    }
+    json::array& rows = out["rows"].emplace_array();
+    for (const Row& row : target.rows)
+        rows.push_back(to_json(row));
+    return out;
+}
+
+json::object to_json(const Workload& workload) {
+    return {{"name", workload.name},
+            {"mix", workload.mix.to_string()},
+            {"keys", workload.keys},
+            {"distribution", name_of(workload.distribution)},
+            {"value_bytes", workload.value_bytes},
+            {"batch", workload.batch},
+            {"watchers", workload.watchers},
+            {"connections", workload.connections},
+            {"serializable", workload.is_serializable}};
 }
 
 }  // namespace
 
-std::string with_commas(std::int64_t number) {
-    return fmt::to_string(fmt::group_digits(number));
-}
-
-std::string format_table(const std::vector<Results>& targets) {
-    const bool has_ratio = targets.size() == 2;
-    std::string out;
-    std::string header = "WORKLOAD  CLIENTS";
-    for (const Results& target : targets) {
-        const std::string_view letter = !has_ratio ? "" : &target == &targets[0] ? "A: " : "B: ";
-        out += fmt::format("{}{}, {}, {} TLS\n", letter, target.name,
-                           base::counted(target.members, "member"),
-                           target.has_tls ? "with" : "without");
-        header += format_cells(fmt::format("{}RATE/S", letter), {"P50 MS", "P99 MS", "MAX MS"});
-    }
-    out += header + (has_ratio ? "    A/B\n" : "\n");
-    for (std::size_t i = 0; i < targets[0].rows.size(); ++i) {
-        const Row& first = targets[0].rows[i];
-        out += fmt::format("{:8}{:>9}", first.workload, first.clients);
-        for (const Results& target : targets)
-            out += format_cells(target.rows[i]);
-        if (has_ratio) out += fmt::format("{:>7.2f}", rate_of(first) / rate_of(targets[1].rows[i]));
-        out += "\n";
-    }
+json::object to_json(const Results& results) {
+    json::array targets;
+    for (const TargetResults& target : results.targets)
+        targets.push_back(to_json(target, results));
+    json::array workloads;
+    for (const Workload& workload : results.workloads)
+        workloads.push_back(to_json(workload));
+    json::object out{{"targets", targets},
+                     {"workloads", workloads},
+                     {"started_at", results.started_at},
+                     {"coxctl_version", base::kVersion.text},
+                     {"client_cores", results.cores},
+                     {"notes", json::value_from(results.notes)}};
+    if (results.p99_ms > 0) out["p99_ms"] = results.p99_ms;
     return out;
 }
 
-boost::json::value to_json(const std::vector<Results>& targets) {
-    boost::json::array out;
-    for (const Results& target : targets) {
-        boost::json::array rows;
-        for (const Row& row : target.rows) {
-            const Measurement& measured = row.measurement;
-            boost::json::object latencies;
-            for (const double percent : {50.0, 90.0, 99.0, 99.9})
-                latencies[fmt::format("p{}", percent)] = measured.latencies.percentile_ms(percent);
-            latencies["max"] = measured.latencies.percentile_ms(100);
-            rows.push_back({{"workload", row.workload},
-                            {"clients", row.clients},
-                            {"count", measured.count},
-                            {"seconds", measured.seconds},
-                            {"per_second", rate_of(row)},
-                            {"latency_ms", latencies},
-                            {"client_cpu_share", measured.client_cpu_share}});
-        }
-        out.push_back({{"name", target.name},
-                       {"members", target.members},
-                       {"tls", target.has_tls},
-                       {"prefix", target.prefix},
-                       {"rows", rows}});
-    }
-    return boost::json::object{{"targets", out}};
+std::string to_html(const Results& results) {
+    return base::fill_page(kPage, api::json_text(json::value(to_json(results))));
 }
 
 }  // namespace tools::bench

@@ -1,34 +1,19 @@
 #pragma once
-// The results of `coxctl bench`, as a table and as JSON. Pure.
+// The results of `coxctl bench`, as a table, as JSON and as a page. Pure.
 
-#include <boost/json/value.hpp>
+#include <boost/json/object.hpp>
 
-#include "tools/coxctl/bench/load.h"
+#include "tools/coxctl/bench/results.h"
 
 namespace tools::bench {
 
-struct Row {
-    std::string workload;
-    int clients = 0;
-    Measurement measurement;
-};
+// Two targets stand side by side, with the ratio of the first's rate to the second's. The steps of
+// a search have a table for each target instead, and the highest rates follow.
+std::string format_table(const Results& results);
 
-// What was measured on one datastore.
-struct Results {
-    std::string name;
-    std::size_t members = 0;
-    bool has_tls = false;
-    std::string prefix;
-    std::vector<Row> rows;
-};
+boost::json::object to_json(const Results& results);
 
-// One target, or two with the same rows side by side. The ratio is the first's rate to the
-// second's.
-std::string format_table(const std::vector<Results>& targets);
-
-boost::json::value to_json(const std::vector<Results>& targets);
-
-// "1,234,567"
-std::string with_commas(std::int64_t number);
+// One HTML file that loads nothing.
+std::string to_html(const Results& results);
 
 }  // namespace tools::bench
