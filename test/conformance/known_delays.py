@@ -68,7 +68,7 @@ def a_pause_has_its_true_size():
     global delays
     for clients in "1", "1000":
         delays = with_pause()
-        # The slowest tenth and hundredth of 600 were due in the first 0.6 and 0.06 seconds of the pause.
+        # The slowest hundredth of 600 were due in the first 0.06 seconds of the pause.
         expect(latencies("--rate", "100", "--clients", clients, "--operations", "600"), {"p99": 1935, "max": 1995})
 
 
