@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include <boost/beast/http/basic_parser.hpp>
+#include <boost/beast/http/status.hpp>
 #include <boost/version.hpp>
 
 #include "base/check.h"
@@ -216,7 +217,10 @@ H1Parser::Event H1Parser::end_of_input() {
 }
 
 void h1_append_status(std::string* out, HttpVersion version, int status) {
-    const std::string_view reason = reason_phrase(status);
+    // Beast has Go's phrases, except for 413.
+    const std::string_view reason =
+        status == 413 ? "Request Entity Too Large"
+                      : sv(http::obsolete_reason(static_cast<http::status>(status)));
     fmt::format_to(std::back_inserter(*out), "HTTP/1.{} {} {}\r\n",
                    version == HttpVersion::kHttp10 ? 0 : 1, status, reason);
 }

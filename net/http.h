@@ -102,8 +102,6 @@ struct Response {
                        std::string_view content_type = "text/plain; charset=utf-8");
 };
 
-// "Not Found", …; "" for a status unknown to RFC 9110 and friends.
-std::string_view reason_phrase(int status);
 // True for "a, B ,c" and "b": a comma-separated list that holds the token, case ignored.
 bool list_has_token(std::string_view list, std::string_view token);
 bool equals_ignoring_case(std::string_view a, std::string_view b);
