@@ -4,10 +4,28 @@
 #include <algorithm>
 #include <chrono>
 #include <string>
+#include <string_view>
 
 #include "api/object.h"
 
 namespace api {
+
+// The first condition of that type, or null. It points into `all`.
+template <class Conditions>
+const typename Conditions::value_type* find_condition(const Conditions& all,
+                                                      std::string_view type) {
+    for (const auto& condition : all)
+        if (condition.type() == type) return &condition;
+    return nullptr;
+}
+
+// Whether any condition of that type has the status "True".
+template <class Conditions>
+bool is_condition_true(const Conditions& all, std::string_view type) {
+    return std::any_of(all.begin(), all.end(), [&](const auto& condition) {
+        return condition.type() == type && condition.status() == "True";
+    });
+}
 
 // Says `status` and why, in the condition of that type, which is made when there is none. False
 // when it says so already. The transition time is that of the last other status.

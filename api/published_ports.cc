@@ -6,6 +6,7 @@
 #include <iterator>
 #include <sstream>
 
+#include "api/conditions.h"
 #include "api/object.h"
 #include "api/worker_names.h"
 
@@ -25,11 +26,7 @@ std::string port_name(std::string_view protocol, int port) {
 
 // The controller's entries always list their ports.
 bool has_node_addresses(const core::Service& service) {
-    return std::ranges::any_of(service.status().conditions(),
-                               [](const auto& one) {
-                                   return one.type() == kNodeAddressesCondition &&
-                                          one.status() == "True";
-                               }) &&
+    return is_condition_true(service.status().conditions(), kNodeAddressesCondition) &&
            std::ranges::all_of(service.status().loadbalancer().ingress(),
                                [](const auto& one) { return one.ports_size() > 0; });
 }

@@ -10,9 +10,7 @@
 namespace controllers {
 
 const api::core::PodCondition* pod_condition(const api::core::Pod& pod, std::string_view type) {
-    for (const auto& condition : pod.status().conditions())
-        if (condition.type() == type) return &condition;
-    return nullptr;
+    return api::find_condition(pod.status().conditions(), type);
 }
 
 void index_by_node(api::Informer& pods) {

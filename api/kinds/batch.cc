@@ -19,6 +19,7 @@
 #include "base/ascii.h"
 #include "base/index_set.h"
 #include "api/kinds/batch.h"
+#include "api/conditions.h"
 #include "api/kinds/core/pod_spec.h"
 #include "api/kinds/go_json.h"
 #include "api/kinds/groups.h"
@@ -245,10 +246,7 @@ void clear_container_resources(api::core::PodSpec* pod) {
 }
 
 bool may_direct(const Job& job) {
-    const auto& conditions = job.status().conditions();
-    const bool suspended = std::any_of(conditions.begin(), conditions.end(), [](const auto& c) {
-        return c.type() == "Suspended" && c.status() == "True";
-    });
+    const bool suspended = api::is_condition_true(job.status().conditions(), "Suspended");
     return job.spec().suspend() && job.status().active() == 0 &&
            (!job.status().has_starttime() || suspended);
 }

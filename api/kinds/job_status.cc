@@ -4,6 +4,7 @@
 
 #include <set>
 
+#include "api/conditions.h"
 #include "api/proto/batch_v1.pb.h"
 #include "api/util.h"
 #include "base/index_set.h"
@@ -16,9 +17,8 @@ using api::batch::Job;
 using api::batch::JobStatus;
 
 bool is_true(const JobStatus& status, std::string_view type) {
-    for (const auto& c : status.conditions())
-        if (c.type() == type) return c.status() == "True";
-    return false;
+    const auto* c = api::find_condition(status.conditions(), type);
+    return c != nullptr && c->status() == "True";
 }
 
 bool is_finished(const JobStatus& status) {

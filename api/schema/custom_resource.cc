@@ -7,6 +7,7 @@
 #include "api/codec/json_equal.h"
 #include "api/codec/raw_json.h"
 #include "api/codec/server_json.h"
+#include "api/conditions.h"
 #include "api/proto/custom.pb.h"
 #include "api/util.h"
 #include "base/built_once.h"
@@ -243,9 +244,8 @@ ObjectPtr complete_custom(const ResourceInfo& resource, ObjectPtr object, std::i
 }
 
 bool has_condition(const CustomResourceDefinition& definition, std::string_view type) {
-    for (const auto& c : definition.status().conditions())
-        if (c.type() == type) return c.status() == "True";
-    return false;
+    const auto* c = find_condition(definition.status().conditions(), type);
+    return c != nullptr && c->status() == "True";
 }
 
 bool is_preferred_version(std::string_view a, std::string_view b) {

@@ -22,13 +22,6 @@ namespace {
 
 using api::policy::PodDisruptionBudget;
 
-bool is_true(const core::Pod& pod, std::string_view condition) {
-    const auto& all = pod.status().conditions();
-    return std::any_of(all.begin(), all.end(), [&](const auto& c) {
-        return c.type() == condition && c.status() == "True";
-    });
-}
-
 constexpr const char* kViolation =
     "Cannot evict pod as it would violate the pod's disruption budget.";
 
@@ -166,7 +159,8 @@ base::Task<void> try_eviction(Registry& registry, api::Ptr<core::Pod> pod, Remov
     if (phase == "Pending")
         co_return co_await mark_and_delete(registry, pod, std::move(exempt), context);
     CO_TRY(const auto budget, budget_of(registry, *pod));
-    if (budget != nullptr && !is_true(*pod, "Ready") && may_go_unready(*budget)) {
+    if (budget != nullptr && !api::is_condition_true(pod->status().conditions(), "Ready") &&
+        may_go_unready(*budget)) {
         auto done = co_await mark_and_delete(registry, pod, std::move(exempt), context);
         if (!done && api::is_conflict(done.error()) && options.options.resource_version.empty())
             co_return budget_is_stale(budget->metadata().name());

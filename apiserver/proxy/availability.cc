@@ -6,6 +6,7 @@
 #include <map>
 
 #include "api/codec/bounded.h"
+#include "api/conditions.h"
 
 namespace apiserver {
 
@@ -113,10 +114,7 @@ int port_of(const APIService& service) {
 }
 
 bool is_available(const APIService& service) {
-    const auto& all = service.status().conditions();
-    return std::any_of(all.begin(), all.end(), [](const auto& condition) {
-        return condition.type() == "Available" && condition.status() == "True";
-    });
+    return api::is_condition_true(service.status().conditions(), "Available");
 }
 
 base::Result<json::array> read_resources(std::string_view list, std::string_view group,

@@ -31,13 +31,6 @@ Usages usages_of(const CertificateSigningRequest& request) {
     return {request.spec().usages().begin(), request.spec().usages().end()};
 }
 
-const api::certificates::CertificateSigningRequestCondition* condition(
-    const CertificateSigningRequest& request, std::string_view type) {
-    for (const auto& c : request.status().conditions())
-        if (c.type() == type) return &c;
-    return nullptr;
-}
-
 // Whether they are `needed`, with or without an encipherment that old keys want.
 bool are_usages(Usages usages, const Usages& needed) {
     usages.erase("key encipherment");
@@ -110,7 +103,8 @@ class Certificates final : public api::Controller {
         const auto request = requests_.get_as<CertificateSigningRequest>(name);
         if (request == nullptr || api::is_deleting(*request)) co_return base::Status();
         const bool is_answered = !request->status().certificate().empty() ||
-                                 condition(*request, "Denied") || condition(*request, "Failed");
+                                 api::find_condition(request->status().conditions(), "Denied") ||
+                                 api::find_condition(request->status().conditions(), "Failed");
         // First, because approval and signing may fail forever.
         const auto wait =
             std::chrono::ceil<base::Millis>(cleanup_time(*request, is_answered) - api::wall_now());
@@ -119,7 +113,8 @@ class Certificates final : public api::Controller {
             queue().add_after(name, wait);
         }
         if (is_answered) co_return base::Status();
-        if (!condition(*request, "Approved")) co_return co_await maybe_approve(request);
+        if (!api::find_condition(request->status().conditions(), "Approved"))
+            co_return co_await maybe_approve(request);
         if (sign_) co_return co_await sign(request);
         co_return base::Status();
     }

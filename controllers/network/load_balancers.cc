@@ -57,9 +57,7 @@ std::optional<BalancingNode> balancing_node_of(const api::ObjectPtr& object) {
         node->metadata().labels().contains(
             "node.kubernetes.io/exclude-from-external-load-balancers"))
         return std::nullopt;
-    const bool is_ready = std::ranges::any_of(node->status().conditions(), [](const auto& one) {
-        return one.type() == "Ready" && one.status() == "True";
-    });
+    const bool is_ready = api::is_condition_true(node->status().conditions(), "Ready");
     return BalancingNode{node->metadata().name(), api::node_addresses(*node), is_ready,
                          api::listening_ports(*node)};
 }

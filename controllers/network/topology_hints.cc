@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <cmath>
 
+#include "api/conditions.h"
 #include "api/quantity.h"
 
 namespace controllers {
@@ -60,9 +61,7 @@ bool wants_topology_hints(const api::core::Service& service) {
 
 std::optional<NodeCapacity> capacity_of(const api::core::Node& node) {
     const auto& labels = node.metadata().labels();
-    const bool ready = std::ranges::any_of(node.status().conditions(), [](const auto& condition) {
-        return condition.type() == "Ready" && condition.status() == "True";
-    });
+    const bool ready = api::is_condition_true(node.status().conditions(), "Ready");
     if (!ready || labels.contains("node-role.kubernetes.io/control-plane") ||
         labels.contains("node-role.kubernetes.io/master"))
         return std::nullopt;

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <map>
 
+#include "api/conditions.h"
 #include "api/proto/coordination_v1.pb.h"
 #include "api/release.h"
 #include "api/standing_lease.h"
@@ -36,18 +37,12 @@ constexpr ConditionTaint kTaints[] = {
 };
 constexpr const char* kUnschedulable = "node.kubernetes.io/unschedulable";
 
-const api::core::NodeCondition* condition_of(const Node& node, std::string_view type) {
-    for (const auto& condition : node.status().conditions())
-        if (condition.type() == type) return &condition;
-    return nullptr;
-}
-
 constexpr const char* kExcludeDisruption = "node.kubernetes.io/exclude-disruption";
 constexpr const char* kNodeLeases = "kube-node-lease";
 
 // "True", "False", "Unknown", or "" before the first report.
 std::string_view ready_status(const Node& node) {
-    const auto* ready = condition_of(node, "Ready");
+    const auto* ready = api::find_condition(node.status().conditions(), "Ready");
     return ready == nullptr ? std::string_view() : ready->status();
 }
 
@@ -97,7 +92,7 @@ bool has_own_eviction_taint(const Node& node) {
 // Whether the node has missed a renewal, and was Ready all the while. A kubelet renews after a
 // quarter of the duration. All times are from the node's own clock.
 bool is_late(const Node& node, const Lease& before, const Lease& now) {
-    const auto* ready = condition_of(node, "Ready");
+    const auto* ready = api::find_condition(node.status().conditions(), "Ready");
     const std::int64_t last_s = before.spec().renewtime().seconds();
     const std::int64_t gap_s = now.spec().renewtime().seconds() - last_s;
     return ready != nullptr && ready->status() == "True" &&
@@ -284,7 +279,7 @@ class NodeLifecycle final : public api::Controller {
         // The deletion of a Lease is not a heartbeat.
         const std::string version =
             lease == nullptr ? health.lease_version : api::meta_of(*lease).resourceversion();
-        const auto* ready = condition_of(node, "Ready");
+        const auto* ready = api::find_condition(node.status().conditions(), "Ready");
         const std::int64_t heartbeat = ready == nullptr ? 0 : ready->lastheartbeattime().seconds();
         health.has_standing_lease = eviction_.honors_standing_leases && lease != nullptr &&
                                     !api::annotation(*lease, api::kStandingLease).empty();
@@ -388,7 +383,7 @@ bool set_condition_taints(Node* node, WallTime now, bool may_evict) {
     };
     std::map<Wanted, bool> state;  // every taint of ours, and whether it should be
     for (const auto& rule : kTaints) {
-        const auto* condition = condition_of(*node, rule.type);
+        const auto* condition = api::find_condition(node->status().conditions(), rule.type);
         const bool on = condition != nullptr && condition->status() == rule.status;
         state[{rule.key, "NoSchedule"}] = on;
         if (rule.evicts) state[{rule.key, "NoExecute"}] = on && may_evict;

@@ -5,6 +5,7 @@
 #include <tuple>
 
 #include "api/codec/json.h"
+#include "api/conditions.h"
 #include "api/proto/core_v1_node.pb.h"
 #include "api/status.h"
 #include "api/util.h"
@@ -76,11 +77,8 @@ class PodGc final : public api::Controller {
     // An administrator says so of a machine that is off: nobody there will end its pods.
     static bool is_out_of_service(const api::Ptr<Node>& node) {
         if (node == nullptr) return false;
-        const auto& conditions = node->status().conditions();
         const auto& taints = node->spec().taints();
-        return std::none_of(
-                   conditions.begin(), conditions.end(),
-                   [](const auto& c) { return c.type() == "Ready" && c.status() == "True"; }) &&
+        return !api::is_condition_true(node->status().conditions(), "Ready") &&
                std::any_of(taints.begin(), taints.end(), [](const auto& taint) {
                    return taint.key() == "node.kubernetes.io/out-of-service";
                });

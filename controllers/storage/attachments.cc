@@ -5,6 +5,7 @@
 
 #include <algorithm>
 
+#include "api/conditions.h"
 #include "api/csi_migration.h"
 #include "base/planted_cluster.h"
 #include "base/sha256.h"
@@ -17,13 +18,6 @@ constexpr const char* kOutOfService = "node.kubernetes.io/out-of-service";
 constexpr std::string_view kCsiPrefix = "kubernetes.io/csi/";
 constexpr std::string_view kIscsiPrefix = "kubernetes.io/iscsi/";
 constexpr std::string_view kFcPrefix = "kubernetes.io/fc/";
-
-bool is_ready_node(const api::core::Node& node) {
-    const auto& all = node.status().conditions();
-    return std::any_of(all.begin(), all.end(), [](const auto& condition) {
-        return condition.type() == "Ready" && condition.status() == "True";
-    });
-}
 
 // `Source` is a PV's or a pod's. "" unless it is iSCSI or Fibre Channel.
 template <class Source>
@@ -153,7 +147,8 @@ Detach when_to_detach(const api::core::Node* node, const std::string& unique_nam
             return Detach::kForce;
         if (std::ranges::count(node->status().volumesinuse(), unique_name) == 0)
             return Detach::kNow;
-        if (is_ready_node(*node)) return Detach::kWhenUnmounted;
+        if (api::is_condition_true(node->status().conditions(), "Ready"))
+            return Detach::kWhenUnmounted;
     }
     // The node may still write to the volume, but its pods are needed elsewhere.
     return unneeded_for >= kMaxUnmountWait ? Detach::kForce : Detach::kAfterTimeout;

@@ -36,10 +36,7 @@ std::int32_t least_of(const HorizontalPodAutoscalerSpec& spec) {
 }
 
 bool is_zeroed(const Scaler& scaler) {
-    const auto& all = scaler.status().conditions();
-    return std::any_of(all.begin(), all.end(), [](const auto& condition) {
-        return condition.type() == kZeroed && condition.status() == "True";
-    });
+    return api::is_condition_true(scaler.status().conditions(), kZeroed);
 }
 
 // One look at one autoscaler.

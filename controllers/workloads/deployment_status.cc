@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <limits>
 
+#include "api/conditions.h"
 #include "api/release.h"
 
 namespace controllers {
@@ -45,7 +46,7 @@ void remove_condition(DeploymentStatus* status, std::string_view type) {
 void say_progress(const Deployment& d, const ReplicaSetPtr& fresh, DeploymentStatus* status,
                   Wall now) {
     if (!has_deadline(d)) return remove_condition(status, "Progressing");
-    const auto* current = condition_of(*status, "Progressing");
+    const auto* current = api::find_condition(status->conditions(), "Progressing");
     const std::string reason = current == nullptr ? "" : current->reason();
     const std::string timed_out = about(d, fresh, "has timed out progressing.");
     if (d.spec().paused()) {
@@ -93,12 +94,6 @@ bool has_deadline(const Deployment& d) {
            d.spec().progressdeadlineseconds() != std::numeric_limits<std::int32_t>::max();
 }
 
-const DeploymentCondition* condition_of(const DeploymentStatus& status, std::string_view type) {
-    for (const auto& condition : status.conditions())
-        if (condition.type() == type) return &condition;
-    return nullptr;
-}
-
 void set_condition(DeploymentStatus* status, const char* type, const char* value,
                    const char* reason, std::string message, Wall now) {
     auto* all = status->mutable_conditions();
@@ -122,7 +117,7 @@ bool is_complete(const Deployment& d, const DeploymentStatus& status) {
 
 std::optional<Wall> deadline_of(const Deployment& d) {
     if (!has_deadline(d) || d.spec().paused()) return std::nullopt;
-    const auto* progress = condition_of(d.status(), "Progressing");
+    const auto* progress = api::find_condition(d.status().conditions(), "Progressing");
     if (progress == nullptr || progress->reason() == "NewReplicaSetAvailable" ||
         progress->reason() == "ProgressDeadlineExceeded" ||
         progress->reason() == "DeploymentPaused")

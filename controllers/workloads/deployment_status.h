@@ -20,8 +20,6 @@ api::apps::DeploymentStatus deployment_status(const api::apps::Deployment& d,
 void set_condition(api::apps::DeploymentStatus* status, const char* type, const char* value,
                    const char* reason, std::string message,
                    std::chrono::system_clock::time_point now);
-const api::apps::DeploymentCondition* condition_of(const api::apps::DeploymentStatus& status,
-                                                   std::string_view type);
 // When the rollout, if it goes on like this, will have exceeded its deadline; nullopt when it has
 // none or is done.
 std::optional<std::chrono::system_clock::time_point> deadline_of(const api::apps::Deployment& d);

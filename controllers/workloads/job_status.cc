@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <set>
 
+#include "api/conditions.h"
 #include "api/release.h"
 
 namespace controllers {
@@ -16,14 +17,8 @@ constexpr const char* kThisController = "kubernetes.io/job-controller";
 // Pods that a status names at one time.
 constexpr int kMaxUncounted = 500;
 
-const api::batch::JobCondition* condition(const JobStatus& status, std::string_view type) {
-    for (const auto& c : status.conditions())
-        if (c.type() == type) return &c;
-    return nullptr;
-}
-
 bool is_true(const JobStatus& status, std::string_view type) {
-    const auto* c = condition(status, type);
+    const auto* c = api::find_condition(status.conditions(), type);
     return c != nullptr && c->status() == "True";
 }
 

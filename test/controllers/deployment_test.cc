@@ -1,5 +1,6 @@
 #include "controllers/workloads/deployment.h"
 
+#include "api/conditions.h"
 #include "api/quantity.h"
 #include "api/status.h"
 #include "controllers/workloads/deployment_status.h"
@@ -23,7 +24,7 @@ class DeploymentTest : public test::Cluster {
     api::Ptr<Deployment> web() const { return server_->find<Deployment>("default/web"); }
     bool done() const {
         const auto d = web();
-        const auto* progress = controllers::condition_of(d->status(), "Progressing");
+        const auto* progress = api::find_condition(d->status().conditions(), "Progressing");
         return controllers::is_complete(*d, d->status()) && progress != nullptr &&
                progress->reason() == "NewReplicaSetAvailable";
     }
@@ -71,7 +72,7 @@ TEST_F(DeploymentTest, MakesAReplicaSetAndSaysHowItGoes) {
         EXPECT_EQ(sets[0]->spec().selector().matchlabels().at("pod-template-hash"), hash);
         EXPECT_EQ(api::label(*pods("web")[0], "pod-template-hash"), hash);
         EXPECT_EQ(api::annotation(*web(), controllers::kRevision), "1");
-        const auto* available = controllers::condition_of(web()->status(), "Available");
+        const auto* available = api::find_condition(web()->status().conditions(), "Available");
         EXPECT_EQ(available->status(), "True");
         EXPECT_EQ(web()->status().readyreplicas(), 3);
         EXPECT_EQ(web()->status().updatedreplicas(), 3);
@@ -258,7 +259,7 @@ TEST_F(DeploymentTest, ScalesAndPausesAndKeepsOnlySoManyOldReplicaSets) {
         *paused->mutable_spec()->mutable_template_() = pod_template("web", "v5");
         (void)co_await client_->update<Deployment>(paused);
         auto said = [this] {
-            const auto* c = controllers::condition_of(web()->status(), "Progressing");
+            const auto* c = api::find_condition(web()->status().conditions(), "Progressing");
             return c != nullptr && c->reason() == "DeploymentPaused";
         };
         EXPECT_TRUE(co_await test::eventually(said));
@@ -274,11 +275,12 @@ TEST_F(DeploymentTest, SaysWhenTheDeadlineHasPassed) {
     rs->mutable_status()->set_replicas(2);
     const auto now = api::wall_now();
     *d->mutable_status() = controllers::deployment_status(*d, {rs}, rs, now);
-    EXPECT_EQ(controllers::condition_of(d->status(), "Progressing")->reason(), "ReplicaSetUpdated");
-    EXPECT_EQ(controllers::condition_of(d->status(), "Available")->status(), "False");
+    EXPECT_EQ(api::find_condition(d->status().conditions(), "Progressing")->reason(),
+              "ReplicaSetUpdated");
+    EXPECT_EQ(api::find_condition(d->status().conditions(), "Available")->status(), "False");
     const auto late = now + std::chrono::seconds(601);
     *d->mutable_status() = controllers::deployment_status(*d, {rs}, rs, late);
-    const auto* progress = controllers::condition_of(d->status(), "Progressing");
+    const auto* progress = api::find_condition(d->status().conditions(), "Progressing");
     EXPECT_EQ(progress->reason(), "ProgressDeadlineExceeded");
     EXPECT_EQ(progress->status(), "False");
     EXPECT_EQ(progress->message(), "ReplicaSet \"web-1\" has timed out progressing.");
@@ -291,7 +293,7 @@ TEST_F(DeploymentTest, ADeadlineIsThatOfOneRolloutAndRunsAnewAfterAPause) {
     const auto now = api::wall_now();
     const auto see = [&](const api::Ptr<ReplicaSet>& fresh, std::chrono::seconds when) {
         *d->mutable_status() = controllers::deployment_status(*d, {stuck}, fresh, now + when);
-        return controllers::condition_of(d->status(), "Progressing")->reason();
+        return api::find_condition(d->status().conditions(), "Progressing")->reason();
     };
     using std::chrono::seconds;
     EXPECT_EQ(see(stuck, seconds(0)), "ReplicaSetUpdated");
@@ -355,7 +357,7 @@ TEST_F(DeploymentTest, ARejectedReplicaSetShowsInTheProgressingCondition) {
         co_await begin();
         server_->put(deployment("web", 1));
         auto shown = [this] {
-            const auto* progress = controllers::condition_of(web()->status(), "Progressing");
+            const auto* progress = api::find_condition(web()->status().conditions(), "Progressing");
             return progress != nullptr && progress->status() == "False" &&
                    progress->reason() == "ReplicaSetCreateError";
         };

@@ -9,6 +9,7 @@
 #include <set>
 
 #include "api/codec/json.h"
+#include "api/conditions.h"
 #include "api/field_errors.h"
 #include "api/names.h"
 #include "base/ascii.h"
@@ -26,10 +27,7 @@ bool same(const google::protobuf::Message& a, const google::protobuf::Message& b
 }
 
 bool is_established(const Definition& definition) {
-    const auto& conditions = definition.status().conditions();
-    return std::any_of(conditions.begin(), conditions.end(), [](const auto& c) {
-        return c.type() == "Established" && c.status() == "True";
-    });
+    return api::is_condition_true(definition.status().conditions(), "Established");
 }
 
 using VersionsByName = std::map<std::string_view, const Version*>;
