@@ -4,7 +4,8 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <charconv>
+
+#include "base/ascii.h"
 
 namespace api {
 
@@ -57,13 +58,11 @@ std::optional<WrittenNetwork> read_cidr(std::string_view text) {
     if (slash == text.npos) return std::nullopt;
     const auto ip = text.substr(0, slash);
     const auto digits = text.substr(slash + 1);
-    WrittenNetwork out;
-    const auto [end, error] =
-        std::from_chars(digits.data(), digits.data() + digits.size(), out.length);
+    const auto length = base::parse_number<int>(digits);
     const auto address = read_ip(ip);
-    if (!address || error != std::errc() || end != digits.data() + digits.size() ||
-        digits.starts_with('-'))
-        return std::nullopt;
+    if (!address || !length || digits.starts_with('-')) return std::nullopt;
+    WrittenNetwork out;
+    out.length = *length;
     out.address = address->address;
     out.is_mapped = address->is_mapped;
     if (out.is_mapped) out.length -= 96;

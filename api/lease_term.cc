@@ -1,6 +1,6 @@
 #include "api/lease_term.h"
 
-#include <charconv>
+#include "base/ascii.h"
 
 namespace api {
 
@@ -20,9 +20,9 @@ std::optional<LeaseTerm> LeaseTerm::parse(std::string_view text) {
     std::string number;
     if (!take(&out.namespace_name) || !take(&out.name) || !take(&number) || text.empty())
         return std::nullopt;
-    const char* end = number.data() + number.size();
-    const auto read = std::from_chars(number.data(), end, out.transitions);
-    if (read.ec != std::errc() || read.ptr != end) return std::nullopt;
+    const auto transitions = base::parse_number<std::int32_t>(number);
+    if (!transitions) return std::nullopt;
+    out.transitions = *transitions;
     out.holder = text;
     return out;
 }

@@ -1,16 +1,11 @@
 #include "api/node_affinity.h"
 
 #include <algorithm>
-#include <charconv>
+
+#include "base/ascii.h"
 
 namespace api {
 namespace {
-
-bool as_number(const std::string& text, std::int64_t* out) {
-    const auto end = text.data() + text.size();
-    const auto [parsed_to, error] = std::from_chars(text.data(), end, *out);
-    return error == std::errc() && parsed_to == end;
-}
 
 // `value` is null when the node has no such label.
 bool matches(const core::NodeSelectorRequirement& requirement, const std::string* value) {
@@ -22,12 +17,11 @@ bool matches(const core::NodeSelectorRequirement& requirement, const std::string
     if (op == "NotIn") return !in;
     if (op == "Exists") return value != nullptr;
     if (op == "DoesNotExist") return value == nullptr;
-    std::int64_t have = 0;
-    std::int64_t bound = 0;
-    if ((op != "Gt" && op != "Lt") || value == nullptr || values.size() != 1 ||
-        !as_number(*value, &have) || !as_number(values[0], &bound))
-        return false;
-    return op == "Gt" ? have > bound : have < bound;
+    if ((op != "Gt" && op != "Lt") || value == nullptr || values.size() != 1) return false;
+    const auto have = base::parse_number<std::int64_t>(*value);
+    const auto bound = base::parse_number<std::int64_t>(values[0]);
+    if (!have || !bound) return false;
+    return op == "Gt" ? *have > *bound : *have < *bound;
 }
 
 }  // namespace

@@ -7,6 +7,7 @@
 #include "api/proto/intstr.pb.h"
 #include "api/proto/quantity.pb.h"
 #include "api/v1.h"
+#include "base/ascii.h"
 
 namespace api {
 namespace {
@@ -293,11 +294,9 @@ base::Result<std::int32_t> scaled_value(const IntOrString& value, std::int32_t t
     };
     if (!text.ends_with('%')) return wrong("invalid type: string is not a percentage");
     text.remove_suffix(1);
-    std::int32_t percent = 0;
-    const auto [end, ec] = std::from_chars(text.data(), text.data() + text.size(), percent);
-    if (ec != std::errc() || end != text.data() + text.size())
-        return wrong("invalid value \"" + value.strval() + "\"");
-    const std::int64_t product = std::int64_t{percent} * total;
+    const auto percent = base::parse_number<std::int32_t>(text);
+    if (!percent) return wrong("invalid value \"" + value.strval() + "\"");
+    const std::int64_t product = std::int64_t{*percent} * total;
     const std::int64_t scaled = round_up ? (product >= 0 ? (product + 99) / 100 : product / 100)
                                          : (product >= 0 ? product / 100 : (product - 99) / 100);
     return static_cast<std::int32_t>(std::clamp<std::int64_t>(scaled, INT32_MIN, INT32_MAX));

@@ -3,7 +3,6 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <charconv>
 #include <optional>
 
 #include "api/codec/quote.h"
@@ -11,6 +10,7 @@
 #include "api/names.h"
 #include "api/proto/meta_v1.pb.h"
 #include "api/v1.h"
+#include "base/ascii.h"
 
 namespace api {
 namespace {
@@ -18,11 +18,8 @@ namespace {
 using Op = LabelRequirement::Op;
 
 std::optional<std::int64_t> integer(std::string_view s) {
-    std::int64_t v = 0;
     if (s.starts_with('+') && !s.starts_with("+-")) s.remove_prefix(1);
-    const auto [end, ec] = std::from_chars(s.data(), s.data() + s.size(), v);
-    if (s.empty() || ec != std::errc() || end != s.data() + s.size()) return std::nullopt;
-    return v;
+    return base::parse_number<std::int64_t>(s);
 }
 
 base::Result<LabelRequirement> requirement(std::string key, Op op,

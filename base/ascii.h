@@ -2,6 +2,8 @@
 // ASCII string helpers. Pure and independent of the locale; other bytes are left unchanged.
 // Abseil's equivalents need libabsl_strings, which users of the installed libraries do not link.
 
+#include <charconv>
+#include <optional>
 #include <string>
 #include <string_view>
 
@@ -25,6 +27,18 @@ constexpr std::string_view trim(std::string_view text, std::string_view characte
     const auto begin = text.find_first_not_of(characters);
     if (begin == std::string_view::npos) return {};
     return text.substr(begin, text.find_last_not_of(characters) + 1 - begin);
+}
+
+// The integer that all of `text` spells, in digits of `radix` without a prefix such as 0x. Nothing
+// for an empty text, blanks, a '+', other trailing text, or a value that T cannot hold. Only a
+// signed T accepts a '-'.
+template <class T>
+std::optional<T> parse_number(std::string_view text, int radix = 10) {
+    T value = 0;
+    const char* const end = text.data() + text.size();
+    const auto read = std::from_chars(text.data(), end, value, radix);
+    if (read.ec != std::errc() || read.ptr != end) return std::nullopt;
+    return value;
 }
 
 }  // namespace base

@@ -1,18 +1,16 @@
 #include "base/index_set.h"
 
 #include <algorithm>
-#include <charconv>
 #include <optional>
+
+#include "base/ascii.h"
 
 namespace base {
 namespace {
 
 std::optional<std::int64_t> number(std::string_view text) {
-    std::int64_t out = 0;
-    const char* end = text.data() + text.size();
-    const auto read = std::from_chars(text.data(), end, out);
-    if (text.empty() || read.ec != std::errc() || read.ptr != end || out < 0) return std::nullopt;
-    return out;
+    const auto out = parse_number<std::int64_t>(text);
+    return out && *out >= 0 ? out : std::nullopt;
 }
 
 }  // namespace

@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <array>
 #include <cctype>
-#include <charconv>
 #include <string>
 #include <vector>
 
@@ -37,10 +36,7 @@ const std::array<Field, 5>& fields() {
 
 std::optional<int> number_in(std::string_view text) {
     if (text.starts_with('+')) text.remove_prefix(1);
-    int value = 0;
-    const char* end = text.data() + text.size();
-    const auto read = std::from_chars(text.data(), end, value);
-    return read.ec == std::errc() && read.ptr == end ? std::optional(value) : std::nullopt;
+    return parse_number<int>(text);
 }
 
 // A CronJob's parser ignores a range that follows a star.

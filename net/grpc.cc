@@ -2,9 +2,9 @@
 
 #include <fmt/format.h>
 
-#include <charconv>
 #include <unordered_map>
 
+#include "base/ascii.h"
 #include "base/bytes.h"
 #include "base/later.h"
 #include "base/log.h"
@@ -105,10 +105,9 @@ std::string grpc_decode_message(std::string_view text) {
 
 std::optional<base::Millis> grpc_parse_timeout(std::string_view text) {
     using namespace std::chrono;
-    std::int64_t n = 0;
     if (text.size() < 2 || text.size() > 9) return std::nullopt;
-    const auto [end, ec] = std::from_chars(text.data(), text.data() + text.size() - 1, n);
-    if (ec != std::errc() || end != text.data() + text.size() - 1 || n < 0) return std::nullopt;
+    const auto n = base::parse_number<std::int64_t>(text.substr(0, text.size() - 1)).value_or(-1);
+    if (n < 0) return std::nullopt;
     switch (text.back()) {
         case 'H':
             return hours(n);

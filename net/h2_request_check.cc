@@ -3,7 +3,8 @@
 #include <nghttp2/nghttp2.h>
 
 #include <algorithm>
-#include <charconv>
+
+#include "base/ascii.h"
 
 namespace net {
 namespace {
@@ -45,8 +46,8 @@ bool H2RequestCheck::is_valid_regular(std::string_view name, std::string_view va
         return passes(nghttp2_check_header_name, name) &&
                std::ranges::count(kConnectionFields, name) == 0;
     if (bytes_left_ || is_past_headers_) return false;
-    const auto [stop, error] = std::from_chars(value.begin(), value.end(), bytes_left_.emplace());
-    return error == std::errc() && stop == value.end();
+    bytes_left_ = base::parse_number<std::uint64_t>(value);
+    return bytes_left_.has_value();
 }
 
 bool H2RequestCheck::on_fields_end() {

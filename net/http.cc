@@ -3,7 +3,6 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <charconv>
 
 #include "base/ascii.h"
 
@@ -213,8 +212,9 @@ base::Result<Endpoint> Endpoint::parse(std::string_view text, bool* secure) {
     }
     if (port.front() != ':') return bad();
     port.remove_prefix(1);
-    const auto [rest, ec] = std::from_chars(port.data(), port.data() + port.size(), e.port);
-    if (ec != std::errc() || rest != port.data() + port.size() || port.empty()) return bad();
+    const auto number = base::parse_number<std::uint16_t>(port);
+    if (!number) return bad();
+    e.port = *number;
     return e;
 }
 

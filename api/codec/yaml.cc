@@ -16,6 +16,7 @@
 #include "api/codec/json_equal.h"
 #include "api/codec/yaml_located.h"
 #include "api/codec/yaml_scalar.h"
+#include "base/ascii.h"
 #include "base/bytes.h"
 #include "base/planted_cluster.h"
 #include "api/codec/underscores.h"
@@ -47,15 +48,15 @@ bool spells_null(std::string_view s) {
 bool integer(std::string_view s, json::value* out) {
     const bool negative = !s.empty() && s[0] == '-';
     if (!s.empty() && (s[0] == '-' || s[0] == '+')) s.remove_prefix(1);
-    int base = 10;
+    int radix = 10;
     if (s.size() > 1 && s[0] == '0') {
         const char c = static_cast<char>(s[1] | 0x20);
-        base = c == 'x' ? 16 : c == 'b' ? 2 : 8;
+        radix = c == 'x' ? 16 : c == 'b' ? 2 : 8;
         s.remove_prefix(c == 'x' || c == 'b' || c == 'o' ? 2 : 1);
     }
-    std::uint64_t v = 0;
-    const auto [end, ec] = std::from_chars(s.data(), s.data() + s.size(), v, base);
-    if (s.empty() || ec != std::errc() || end != s.data() + s.size()) return false;
+    const auto magnitude = base::parse_number<std::uint64_t>(s, radix);
+    if (!magnitude) return false;
+    const std::uint64_t v = *magnitude;
     if (negative) {
         if (v > std::uint64_t{1} << 63) return false;
         *out = static_cast<std::int64_t>(0 - v);

@@ -3,12 +3,12 @@
 #include <fmt/format.h>
 
 #include <boost/json.hpp>
-#include <charconv>
 #include <optional>
 
 #include "api/codec/json_equal.h"
 #include "api/patch/patch.h"
 #include "api/status.h"
+#include "base/ascii.h"
 #include "base/planted_cluster.h"
 
 namespace api {
@@ -68,10 +68,9 @@ base::Result<Tokens> pointer(std::string_view text) {
 // One of `size` positions; negative ones count from the end, as upstream's do.
 std::optional<std::size_t> position(std::string_view token, std::size_t size) {
     if (token.starts_with('+') && !token.starts_with("+-")) token.remove_prefix(1);
-    std::int64_t v = 0;
-    const auto [end, ec] = std::from_chars(token.data(), token.data() + token.size(), v);
-    if (token.empty() || ec != std::errc() || end != token.data() + token.size()) return {};
-    if (v < 0) v += static_cast<std::int64_t>(size);
+    const auto index = base::parse_number<std::int64_t>(token);
+    if (!index) return {};
+    const std::int64_t v = *index < 0 ? *index + static_cast<std::int64_t>(size) : *index;
     if (v < 0 || static_cast<std::size_t>(v) >= size) return {};
     return static_cast<std::size_t>(v);
 }

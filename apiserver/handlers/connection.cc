@@ -1,12 +1,12 @@
 #include "apiserver/handlers/connection.h"
 
 #include <boost/algorithm/string/split.hpp>
-#include <charconv>
 
 #include "api/codec/types.h"
 #include "api/status.h"
 #include "apiserver/admission/admission.h"
 #include "apiserver/worker.h"
+#include "base/ascii.h"
 
 namespace apiserver {
 
@@ -19,11 +19,9 @@ base::Status add_ports(const std::string& list, const FieldDescriptor* field, ap
     std::vector<std::string> ports;
     boost::split(ports, list, [](char c) { return c == ','; });
     for (const std::string& text : ports) {
-        std::uint16_t port = 0;
-        const auto [end, ec] = std::from_chars(text.data(), text.data() + text.size(), port);
-        if (ec != std::errc() || end != text.data() + text.size())
-            return api::bad_request(fmt::format("invalid port \"{}\"", text));
-        out->GetReflection()->AddInt32(out, field, port);
+        const auto port = base::parse_number<std::uint16_t>(text);
+        if (!port) return api::bad_request(fmt::format("invalid port \"{}\"", text));
+        out->GetReflection()->AddInt32(out, field, *port);
     }
     return {};
 }

@@ -4,7 +4,6 @@
 
 #include <boost/algorithm/string/join.hpp>
 #include <boost/asio/detached.hpp>
-#include <charconv>
 
 #include "api/codec/json_equal.h"
 #include "api/release.h"
@@ -16,6 +15,7 @@
 #include "apiserver/proxy/kubelets.h"
 #include "apiserver/proxy/pass_on.h"
 #include "apiserver/worker.h"
+#include "base/ascii.h"
 #include "base/bytes.h"
 #include "api/kinds/core/each_container.h"
 #include "net/websocket.h"
@@ -36,11 +36,8 @@ void add_param(std::string_view name, std::string_view value, std::string* query
 base::Result<std::optional<std::int64_t>> number(const RequestInfo& info, std::string_view name) {
     const auto text = info.param(name);
     if (text.empty()) return std::optional<std::int64_t>();
-    std::int64_t out = 0;
-    const auto [end, ec] = std::from_chars(text.data(), text.data() + text.size(), out);
-    if (ec != std::errc() || end != text.data() + text.size())
-        return api::bad_request(fmt::format("{} is not a number: \"{}\"", name, text));
-    return std::optional<std::int64_t>(out);
+    if (const auto out = base::parse_number<std::int64_t>(text)) return out;
+    return api::bad_request(fmt::format("{} is not a number: \"{}\"", name, text));
 }
 
 }  // namespace

@@ -4,7 +4,6 @@
 
 #include <algorithm>
 #include <boost/algorithm/string.hpp>
-#include <charconv>
 
 #include "api/proto/core_v1_pod.pb.h"
 #include "api/proto/core_v1_service.pb.h"
@@ -15,6 +14,7 @@
 #include "apiserver/proxy/kubelets.h"
 #include "apiserver/proxy/pass_on.h"
 #include "apiserver/worker.h"
+#include "base/ascii.h"
 #include "base/random.h"
 #include "api/kinds/addresses.h"
 #include "net/resolver.h"
@@ -68,9 +68,7 @@ base::Status allow(std::string_view address) {
 }
 
 base::Result<std::uint16_t> port_number(std::string_view text) {
-    std::uint16_t out = 0;
-    const auto [end, ec] = std::from_chars(text.data(), text.data() + text.size(), out);
-    if (ec == std::errc() && end == text.data() + text.size() && out != 0) return out;
+    if (const auto out = base::parse_number<std::uint16_t>(text); out && *out != 0) return *out;
     return api::bad_request(fmt::format("\"{}\" is not a port number", text));
 }
 

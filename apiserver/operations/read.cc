@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <boost/json.hpp>
-#include <charconv>
 
 #include "api/codec/bounded.h"
 #include "api/status.h"
@@ -12,16 +11,15 @@
 #include "apiserver/operations/components.h"
 #include "apiserver/operations/scan.h"
 #include "apiserver/operations/selection.h"
+#include "base/ascii.h"
 #include "base/bytes.h"
 #include "api/kinds/kind_rules.h"
 
 namespace apiserver {
 
 base::Result<std::int64_t> parse_number(std::string_view text, const char* what) {
-    std::int64_t out = 0;
-    if (text.empty()) return out;
-    const auto [end, ec] = std::from_chars(text.data(), text.data() + text.size(), out);
-    if (ec != std::errc() || end != text.data() + text.size() || out < 0)
+    const std::int64_t out = text.empty() ? 0 : base::parse_number<std::int64_t>(text).value_or(-1);
+    if (out < 0)
         return api::bad_request(std::string(what) + ": Invalid value: \"" + std::string(text) +
                                 "\": strconv.ParseUint: parsing \"" + std::string(text) +
                                 "\": invalid syntax");

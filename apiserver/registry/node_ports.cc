@@ -1,11 +1,10 @@
 #include "apiserver/registry/node_ports.h"
 
-#include <charconv>
-
 #include "api/codec/envelope.h"
 #include "api/proto/core_v1_other.pb.h"
 #include "apiserver/registry/attempts.h"
 #include "apiserver/registry/master_endpoints.h"
+#include "base/ascii.h"
 #include "kvstore/client/compare.h"
 
 namespace apiserver {
@@ -15,9 +14,8 @@ constexpr const char* kContended = "the node port bitmap is changing too often; 
 
 // -1 unless the text is a number from 0 to 65535.
 int parse_port(std::string_view text) {
-    std::uint16_t out = 0;
-    const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), out);
-    return error == std::errc() && end == text.data() + text.size() ? out : -1;
+    const auto port = base::parse_number<std::uint16_t>(text);
+    return port ? *port : -1;
 }
 
 int port_of_key(std::string_view key) {

@@ -3,8 +3,8 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <charconv>
 
+#include "base/ascii.h"
 #include "base/later.h"
 
 namespace controllers {
@@ -18,10 +18,7 @@ constexpr std::size_t kMaxGeneratedBase = 58;
 constexpr const char* kIndexVariable = "JOB_COMPLETION_INDEX";
 
 std::int64_t number(std::string_view text, std::int64_t otherwise) {
-    std::int64_t out = 0;
-    const char* end = text.data() + text.size();
-    const auto read = std::from_chars(text.data(), end, out);
-    return text.empty() || read.ec != std::errc() || read.ptr != end ? otherwise : out;
+    return base::parse_number<std::int64_t>(text).value_or(otherwise);
 }
 
 struct Exit {

@@ -7,6 +7,7 @@
 #include "api/quantity.h"
 #include "api/release.h"
 #include "api/util.h"
+#include "base/ascii.h"
 #include "controllers/workloads/revisions.h"
 
 namespace controllers {
@@ -192,11 +193,8 @@ std::optional<int> ordinal_of(const StatefulSet& set, const Pod& pod) {
     const std::string prefix = set.metadata().name() + "-";
     if (!name.starts_with(prefix)) return std::nullopt;
     name.remove_prefix(prefix.size());
-    int out = 0;
-    const auto read = std::from_chars(name.data(), name.data() + name.size(), out);
-    if (read.ec != std::errc() || read.ptr != name.data() + name.size() || out < 0 ||
-        std::to_string(out) != name)
-        return std::nullopt;
+    const int out = base::parse_number<int>(name).value_or(-1);
+    if (out < 0 || std::to_string(out) != name) return std::nullopt;
     return out;
 }
 

@@ -2,17 +2,16 @@
 
 #include <fmt/format.h>
 
-#include <charconv>
 #include <sstream>
+
+#include "base/ascii.h"
 
 namespace tools {
 namespace {
 
 std::optional<std::uint64_t> hex(const std::string& text) {
-    std::uint64_t out = 0;
-    const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), out, 16);
-    if (error != std::errc() || end != text.data() + text.size() || out == 0) return std::nullopt;
-    return out;
+    const auto out = base::parse_number<std::uint64_t>(text, 16);
+    return out && *out != 0 ? out : std::nullopt;
 }
 
 }  // namespace

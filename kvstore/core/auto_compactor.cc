@@ -1,7 +1,8 @@
 #include "kvstore/core/auto_compactor.h"
 
 #include <algorithm>
-#include <charconv>
+
+#include "base/ascii.h"
 
 namespace kvstore {
 
@@ -13,10 +14,8 @@ constexpr std::int64_t kSamplesARetention = 10;
 constexpr std::int64_t kMaxRetentionMs = 100LL * 365 * 24 * kHourMs;
 
 std::optional<std::int64_t> number(std::string_view text) {
-    std::int64_t out = 0;
-    const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), out);
-    if (error != std::errc() || end != text.data() + text.size() || out < 0) return std::nullopt;
-    return out;
+    const auto out = base::parse_number<std::int64_t>(text);
+    return out && *out >= 0 ? out : std::nullopt;
 }
 
 // "1h30m", "10s", "500ms".

@@ -1,8 +1,8 @@
 #include "kvstore/core/member_checks.h"
 
 #include <algorithm>
-#include <charconv>
 
+#include "base/ascii.h"
 #include "kvstore/errors.h"
 
 namespace kvstore {
@@ -22,11 +22,8 @@ bool is_peer_url(std::string_view url) {
     const auto address = url.substr(scheme + 3);
     const auto colon = address.rfind(':');
     if (colon == std::string_view::npos || colon == 0) return false;
-    const auto port = address.substr(colon + 1);
-    unsigned number = 0;
-    const auto [end, error] = std::from_chars(port.data(), port.data() + port.size(), number);
-    return error == std::errc() && end == port.data() + port.size() && number > 0 &&
-           number < 65536 && address.find_first_of("/?# @") == std::string_view::npos;
+    const auto port = base::parse_number<std::uint16_t>(address.substr(colon + 1));
+    return port && *port > 0 && address.find_first_of("/?# @") == std::string_view::npos;
 }
 
 bool started(const Member& m) {

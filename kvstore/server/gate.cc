@@ -1,9 +1,9 @@
 #include "kvstore/server/gate.h"
 
 #include <algorithm>
-#include <charconv>
 #include <chrono>
 
+#include "base/ascii.h"
 #include "base/sha256.h"
 #include "kvstore/auth/calls.h"
 #include "kvstore/node/node.h"
@@ -34,11 +34,7 @@ bool is_signed(std::string_view token) {
 std::optional<std::uint64_t> index_of(std::string_view token) {
     const auto dot = token.rfind('.');
     if (dot == token.npos) return std::nullopt;
-    std::uint64_t out = 0;
-    const char* end = token.data() + token.size();
-    const auto [at, error] = std::from_chars(token.data() + dot + 1, end, out);
-    if (error != std::errc() || at != end) return std::nullopt;
-    return out;
+    return base::parse_number<std::uint64_t>(token.substr(dot + 1));
 }
 
 }  // namespace

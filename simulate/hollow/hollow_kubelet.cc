@@ -4,12 +4,12 @@
 
 #include <algorithm>
 #include <boost/algorithm/string.hpp>
-#include <charconv>
 #include <filesystem>
 
 #include "api/codec/json.h"
 #include "api/pod.h"
 #include "api/util.h"
+#include "base/ascii.h"
 #include "base/file.h"
 #include "base/log.h"
 #include "simulate/hollow/hollow_logs.h"
@@ -73,10 +73,8 @@ std::string pod_list(const std::vector<api::Ptr<Pod>>& pods) {
 
 HollowPorts read_ports(const std::string& to) {
     HollowPorts out;
-    std::uint16_t port = 0;
-    const auto [end, ec] = std::from_chars(to.data(), to.data() + to.size(), port);
-    if (ec == std::errc() && end == to.data() + to.size())
-        out.port = port;
+    if (const auto port = base::parse_number<std::uint16_t>(to))
+        out.port = *port;
     else
         out.text = text_of(to, "this pod is simulated: nothing is listening").value_or("");
     return out;

@@ -4,8 +4,8 @@
 #include <unistd.h>
 
 #include <CLI/CLI.hpp>
-#include <charconv>
 
+#include "base/ascii.h"
 #include "base/blocking.h"
 #include "base/duration.h"
 #include "base/log.h"
@@ -358,11 +358,9 @@ const EtcdctlFlags& etcdctl_flags() {
 }
 
 base::Result<std::int64_t> lease_id(const std::string& text) {
-    std::uint64_t id = 0;
-    const auto [end, ec] = std::from_chars(text.data(), text.data() + text.size(), id, 16);
-    if (ec != std::errc() || end != text.data() + text.size())
-        return base::invalid_argument("\"" + text + "\" is not a hexadecimal lease ID");
-    return static_cast<std::int64_t>(id);
+    const auto id = base::parse_number<std::uint64_t>(text, 16);
+    if (!id) return base::invalid_argument("\"" + text + "\" is not a hexadecimal lease ID");
+    return static_cast<std::int64_t>(*id);
 }
 
 base::Result<std::string> read_password(const std::string& prompt, const std::string& hint) {

@@ -7,6 +7,7 @@
 #include <boost/locale/encoding_utf.hpp>
 #include <charconv>
 
+#include "base/ascii.h"
 #include "tools/coxctl/command_line.h"
 #include "tools/coxctl/key_operation.h"
 #include "tools/coxctl/store_client.h"
@@ -117,8 +118,8 @@ base::Status set_compared_value(std::string_view target, const std::string& text
         out->set_lease(id);
         return {};
     }
-    std::int64_t number = 0;
-    const auto [end, ec] = std::from_chars(text.data(), text.data() + text.size(), number);
+    const auto parsed = base::parse_number<std::int64_t>(text);
+    const std::int64_t number = parsed.value_or(0);
     if (target == "mod" || target == "m") {
         out->set_target(pb::Compare::MOD);
         out->set_mod_revision(number);
@@ -132,7 +133,7 @@ base::Status set_compared_value(std::string_view target, const std::string& text
         return base::invalid_argument(
             fmt::format("{:?} is not one of value, version, create, mod, lease", target));
     }
-    if (ec == std::errc() && end == text.data() + text.size()) return {};
+    if (parsed) return {};
     return base::invalid_argument(fmt::format("{} is not a number", text.empty() ? "\"\"" : text));
 }
 

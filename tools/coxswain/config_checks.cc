@@ -3,11 +3,11 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <charconv>
 #include <filesystem>
 
 #include "api/schema/cel/regex.h"
 #include "api/selector.h"
+#include "base/ascii.h"
 #include "hosts/backup/s3_bucket.h"
 #include "hosts/objects/cluster_profile.h"
 #include "hosts/system/own_address.h"
@@ -177,10 +177,7 @@ base::Status check(const HollowConfig& c) {
     TRY_VOID(check_file_if_said(c.logs_file, "--logs-file"));
     TRY_VOID(check_file_if_said(c.exec_file, "--exec-file"));
     const std::string& to = c.port_forward_to;
-    int port = 0;
-    const bool is_port =
-        std::from_chars(to.data(), to.data() + to.size(), port).ptr == to.data() + to.size();
-    if (to.empty() || (is_port && port > 0 && port < 65536)) return {};
+    if (to.empty() || base::parse_number<std::uint16_t>(to).value_or(0) > 0) return {};
     return check_file(to, "--port-forward-to");
 }
 

@@ -3,7 +3,6 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <charconv>
 #include <map>
 #include <set>
 
@@ -42,10 +41,8 @@ void check_old_tolerations(const std::string& text, const Place& at) {
 }
 
 void check_deletion_cost(const std::string& text, const Place& at) {
-    std::int32_t value = 0;
-    const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), value);
-    if (error != std::errc() || end != text.data() + text.size() || std::to_string(value) != text)
-        at.invalid(text, "must be a 32bit integer");
+    const auto value = base::parse_number<std::int32_t>(text);
+    if (!value || std::to_string(*value) != text) at.invalid(text, "must be a 32bit integer");
 }
 
 void check_seccomp(const std::string& profile, const Place& at) {

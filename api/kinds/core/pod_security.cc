@@ -4,13 +4,13 @@
 #include <fmt/ranges.h>
 
 #include <algorithm>
-#include <charconv>
 #include <functional>
 #include <set>
 
 #include "api/release.h"
 #include "api/kinds/core/annotations.h"
 #include "api/kinds/core/each_container.h"
+#include "base/ascii.h"
 
 namespace kinds {
 
@@ -456,12 +456,11 @@ base::Result<Level> parse_security_level(std::string_view text) {
 
 base::Result<int> parse_security_version(std::string_view text) {
     if (text == "latest") return SecurityStandard::kLatest;
-    int minor = 0;
     const bool begins = text.starts_with("v1.");
     if (begins) text.remove_prefix(3);
-    const auto [end, wrong] = std::from_chars(text.data(), text.data() + text.size(), minor);
-    if (!begins || wrong != std::errc() || end != text.data() + text.size() || minor < 0 ||
-        minor >= SecurityStandard::kLatest || (text.size() > 1 && text[0] == '0'))
+    const int minor = base::parse_number<int>(text).value_or(-1);
+    if (!begins || minor < 0 || minor >= SecurityStandard::kLatest ||
+        (text.size() > 1 && text[0] == '0'))
         return base::invalid_argument("must be \"latest\" or \"v1.x\"");
     return minor;
 }

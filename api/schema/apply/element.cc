@@ -4,11 +4,11 @@
 #include <fmt/ranges.h>
 
 #include <algorithm>
-#include <charconv>
 #include <map>
 
 #include "api/codec/json.h"
 #include "api/codec/reader.h"
+#include "base/ascii.h"
 
 namespace api::apply {
 
@@ -151,11 +151,9 @@ bool parse_element(std::string_view text, std::optional<PathElement>* out) {
             return true;
         }
         case 'i': {
-            int index = 0;
-            const auto [end, error] =
-                std::from_chars(rest.data(), rest.data() + rest.size(), index);
-            if (error != std::errc() || end != rest.data() + rest.size()) return false;
-            *out = PathElement{Kind::kIndex, std::to_string(index)};
+            const auto index = base::parse_number<int>(rest);
+            if (!index) return false;
+            *out = PathElement{Kind::kIndex, std::to_string(*index)};
             return true;
         }
         default:

@@ -2,9 +2,9 @@
 // offset ("+01:00") or by its IANA name.
 
 #include <algorithm>
-#include <charconv>
 #include <chrono>
 
+#include "base/ascii.h"
 #include "base/time_zone.h"
 #include "api/schema/cel/functions.h"
 
@@ -18,9 +18,7 @@ std::optional<Int> offset_of(std::string_view zone) {
     if (zone.empty() || zone == "UTC") return 0;
     const auto number = [](std::string_view text) -> std::optional<Int> {
         if (text.starts_with('+') && !text.starts_with("+-")) text.remove_prefix(1);
-        std::int16_t value = 0;
-        const auto [end, error] = std::from_chars(text.begin(), text.end(), value);
-        return error == std::errc() && end == text.end() ? std::optional<Int>(value) : std::nullopt;
+        return base::parse_number<std::int16_t>(text);
     };
     const auto colon = zone.find(':');
     if (colon == std::string_view::npos) return std::nullopt;

@@ -3,9 +3,9 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <charconv>
 
 #include "api/schema/cel/lexer.h"
+#include "base/ascii.h"
 
 namespace api::cel {
 namespace {
@@ -379,12 +379,9 @@ class Parser {
         const std::size_t sign = text.starts_with('-') ? 1 : 0;
         const bool hex = text.substr(sign).starts_with("0x");
         if (hex) text.erase(sign, 2);
-        Int out = 0;
-        const char* end = text.data() + text.size();
-        const auto read = std::from_chars(text.data(), end, out, hex ? 16 : 10);
-        if (read.ec != std::errc() || read.ptr != end)
-            fail(at.position, fmt::format("invalid {} literal", type));
-        return out;
+        const auto out = base::parse_number<Int>(text, hex ? 16 : 10);
+        if (!out) fail(at.position, fmt::format("invalid {} literal", type));
+        return out.value_or(0);
     }
 
     std::vector<Token> tokens_;
