@@ -388,18 +388,6 @@ Error too_many_requests(std::string_view message, std::int32_t retry_after_secon
     return make(std::move(s));
 }
 
-Error server_timeout(std::string_view resource, std::string_view verb,
-                     std::int32_t retry_after_seconds) {
-    auto s =
-        failure("ServerTimeout", fmt::format("The {} operation against {} could not be completed "
-                                             "at this time, please try again.",
-                                             verb, resource));
-    name_it(&s, resource, "");
-    s.mutable_details()->set_name(std::string(verb));
-    s.mutable_details()->set_retryafterseconds(retry_after_seconds);
-    return make(std::move(s));
-}
-
 Error timeout(std::string_view message, std::int32_t retry_after_seconds) {
     auto s = failure("Timeout", fmt::format("Timeout: {}", message));
     if (retry_after_seconds > 0) s.mutable_details()->set_retryafterseconds(retry_after_seconds);

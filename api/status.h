@@ -92,8 +92,6 @@ base::Error request_entity_too_large(std::string_view message);                 
 // 429. `cause` becomes a DisruptionBudget cause, where given.
 base::Error too_many_requests(std::string_view message, std::int32_t retry_after_seconds,
                               std::string_view cause = {});
-base::Error server_timeout(std::string_view resource, std::string_view verb,
-                           std::int32_t retry_after_seconds);  // 500, reason ServerTimeout
 base::Error timeout(std::string_view message, std::int32_t retry_after_seconds = 0);  // 504
 base::Error internal(std::string_view message);                                       // 500
 // 500 without a reason, as upstream answers an error that it has no status for.

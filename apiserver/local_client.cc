@@ -307,7 +307,6 @@ class LocalClient final : public api::Client, public std::enable_shared_from_thi
         watch.convert = server_.registry().converter().for_watch(*r);
         CO_TRY(watch.selection, Selection::parse(*r, std::move(ns), "", options.label_selector,
                                                  options.field_selector));
-        watch.initial_events = options.send_initial_events;
         watch.bookmarks = true;
         watch.is_urgent = true;
         watch.survives_redefinition = true;

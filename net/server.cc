@@ -84,8 +84,6 @@ void ServerConnection::on_written() {
 void ServerConnection::on_end(const base::Error& why) {
     auto self = shared_from_this();
     if (protocol_) protocol_->on_end(why);
-    core_.closed_bytes_in += transport_->bytes_in();
-    core_.closed_bytes_out += transport_->bytes_out();
     core_.connections.erase(place);
     --core_.connection_count;
     if (core_.connections.empty() && core_.on_empty) core_.on_empty();
@@ -308,10 +306,6 @@ base::Status Server::Impl::bind(Listener* listener, std::uint16_t number) {
     acceptor.open(endpoint.protocol(), ec);
     if (ec) return failed("open");
     acceptor.set_option(tcp::acceptor::reuse_address(true), ec);
-    if (options.reuse_port) {
-        const int on = 1;
-        ::setsockopt(acceptor.native_handle(), SOL_SOCKET, SO_REUSEPORT, &on, sizeof on);
-    }
     // The kernel holds a connection back until its first segment, which has the whole header.
     if (const int seconds = 10; listener == &proxied)
         ::setsockopt(acceptor.native_handle(), IPPROTO_TCP, TCP_DEFER_ACCEPT, &seconds,
@@ -547,13 +541,8 @@ ServerStats Server::stats() const {
     s.connections = impl_->connections.size();
     s.accepted = impl_->accepted;
     s.requests = impl_->requests;
-    s.bytes_in = impl_->closed_bytes_in;
-    s.bytes_out = impl_->closed_bytes_out;
-    for (const auto& c : impl_->connections) {
+    for (const auto& c : impl_->connections)
         s.active_exchanges += c->active();
-        s.bytes_in += c->transport().bytes_in();
-        s.bytes_out += c->transport().bytes_out();
-    }
     return s;
 }
 

@@ -129,7 +129,6 @@ struct ServerOptions {
     std::string address = "127.0.0.1";  // an IP address; "::" and "0.0.0.0" are all of them
     std::uint16_t port = 0;             // 0: a free one, see Server::port()
     std::optional<ServerTls> tls;
-    bool reuse_port = false;
     // Unless 0, a second port. Its connections must begin with a PROXY protocol header, and come
     // from an IP address that `is_balancer` accepts. That runs on the listening server's loop.
     std::uint16_t proxy_protocol_port = 0;
@@ -163,8 +162,6 @@ struct ServerStats {
     std::size_t active_exchanges = 0;
     std::uint64_t accepted = 0;
     std::uint64_t requests = 0;
-    std::uint64_t bytes_in = 0;
-    std::uint64_t bytes_out = 0;
 };
 
 class Server {

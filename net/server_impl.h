@@ -185,8 +185,6 @@ struct ServerCore {
     std::atomic<std::size_t> connection_count = 0;
     std::uint64_t accepted = 0;
     std::uint64_t requests = 0;
-    std::uint64_t closed_bytes_in = 0;
-    std::uint64_t closed_bytes_out = 0;
     bool retiring = false;
     bool draining = false;
     base::UniqueFunction<void()> on_empty;  // the last connection is gone

@@ -41,9 +41,7 @@ struct List {
 struct WatchOptions {
     std::string label_selector;
     std::string field_selector;
-    // Events after this one; "" or "0" with send_initial_events: the state first, then a bookmark.
-    std::string resource_version;
-    bool send_initial_events = false;
+    std::string resource_version;               // events after this one
     std::shared_ptr<const FieldFilter> filter;  // as in ListOptions
 };
 

@@ -374,8 +374,6 @@ class HttpClient final : public Client {
         add_query(&request.target, "labelSelector", o.label_selector);
         add_query(&request.target, "fieldSelector", o.field_selector);
         add_query(&request.target, "resourceVersion", o.resource_version);
-        if (o.send_initial_events)
-            request.target += "&sendInitialEvents=true&resourceVersionMatch=NotOlderThan";
         request.headers.set("accept", form_of(r));
         CO_TRY(auto stream, co_await transport_->open(std::move(request), timeout_));
         if (stream->status() != 200) {

@@ -156,9 +156,4 @@ base::Status configure_authorizer(base::Loop& loop, const AuthorizationOptions& 
     return file.follow(options.config_file, apply);
 }
 
-base::Status check_authorization_config(base::Loop& loop, const std::string& text) {
-    TRY_VOID(chain_from_file(loop, nullptr, text));
-    return {};
-}
-
 }  // namespace apiserver

@@ -15,7 +15,5 @@ base::Status configure_authorizer(base::Loop& loop, const AuthorizationOptions& 
                                   const EgressProxy& proxy, Authorizer& authorizer,
                                   ReloadedFile& file,
                                   const base::SharedCache<AccessDecision>& decisions);
-// Validates an AuthorizationConfiguration and the kubeconfigs that it names.
-base::Status check_authorization_config(base::Loop& loop, const std::string& text);
 
 }  // namespace apiserver

@@ -69,24 +69,18 @@ class OneChange final : public WatchSink, public std::enable_shared_from_this<On
     base::UniqueFunction<void(base::Result<Change>)> resolve_;
 };
 
-// Renews a lease while its owner waits, and says so when it is gone.
+// Renews a lease while its owner waits.
 class Renewal {
   public:
-    Renewal(base::Loop& loop, Node& node, std::int64_t lease)
-        : timer_(loop), gone_(std::make_shared<bool>(false)) {
+    Renewal(base::Loop& loop, Node& node, std::int64_t lease) : timer_(loop) {
         const auto ttl = std::max<std::int64_t>(node.store().lease_ttl(lease), 1);
-        timer_.every(base::Millis(std::min<std::int64_t>(ttl, 3600) * 1000 / 3), [&node, lease,
-                                                                                  gone = gone_] {
-            node.lease_keep_alive(lease, [gone](base::Result<pb::LeaseKeepAliveResponse> r) {
-                if (r && r->ttl() == 0) *gone = true;
-            });
+        timer_.every(base::Millis(std::min<std::int64_t>(ttl, 3600) * 1000 / 3), [&node, lease] {
+            node.lease_keep_alive(lease, [](base::Result<pb::LeaseKeepAliveResponse>) {});
         });
     }
-    bool lease_is_gone() const { return *gone_; }
 
   private:
     base::Timer timer_;
-    std::shared_ptr<bool> gone_;
 };
 
 base::Error session_expired() {

@@ -96,7 +96,6 @@ TEST(Status, ComesBackAsTheErrorThatItWas) {
                           api::request_entity_too_large("x"),
                           api::too_many_requests("x", 1),
                           api::timeout("x"),
-                          api::server_timeout("pods", "list", 2),
                           api::internal("x"),
                           api::service_unavailable("x"),
                           api::not_implemented("x"),
