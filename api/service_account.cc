@@ -5,6 +5,7 @@
 #include <boost/json.hpp>
 
 #include "api/codec/bounded.h"
+#include "api/codec/json.h"
 
 namespace api {
 
@@ -56,11 +57,6 @@ json::object flat_claims(const TokenClaims& c) {
     return out;
 }
 
-std::string text(const json::object& from, std::string_view key) {
-    const auto* value = from.if_contains(key);
-    return value != nullptr && value->is_string() ? std::string(value->as_string()) : std::string();
-}
-
 // Some libraries write times with a fraction.
 std::int64_t seconds(const json::object& from, std::string_view key) {
     constexpr double kMost = 1e15;
@@ -74,7 +70,8 @@ std::int64_t seconds(const json::object& from, std::string_view key) {
 std::optional<TokenClaims::Ref> ref(const json::object& from, std::string_view key) {
     const auto* value = from.if_contains(key);
     if (value == nullptr || !value->is_object()) return std::nullopt;
-    return TokenClaims::Ref{text(value->as_object(), "name"), text(value->as_object(), "uid")};
+    return TokenClaims::Ref{string_member(value->as_object(), "name"),
+                            string_member(value->as_object(), "uid")};
 }
 
 // One text, or a list of them.
@@ -137,21 +134,21 @@ base::Result<TokenClaims> parse_claims(std::string_view payload) {
         return base::invalid_argument("the token's claims are not a JSON object");
     const auto& from = value.as_object();
     TokenClaims out;
-    out.issuer = text(from, "iss");
-    out.subject = text(from, "sub");
+    out.issuer = string_member(from, "iss");
+    out.subject = string_member(from, "sub");
     out.audiences = texts(from, "aud");
-    out.id = text(from, "jti");
+    out.id = string_member(from, "jti");
     out.issued = seconds(from, "iat");
     out.not_before = seconds(from, "nbf");
     out.expires = seconds(from, "exp");
     if (out.legacy()) {
-        out.namespace_name = text(from, kLegacyNamespace);
-        out.account = {text(from, kLegacyName), text(from, kLegacyUid)};
-        out.secret = TokenClaims::Ref{text(from, kLegacySecret), ""};
+        out.namespace_name = string_member(from, kLegacyNamespace);
+        out.account = {string_member(from, kLegacyName), string_member(from, kLegacyUid)};
+        out.secret = TokenClaims::Ref{string_member(from, kLegacySecret), ""};
     } else if (const auto* found = from.if_contains("kubernetes.io");
                found != nullptr && found->is_object()) {
         const auto& kubernetes = found->as_object();
-        out.namespace_name = text(kubernetes, "namespace");
+        out.namespace_name = string_member(kubernetes, "namespace");
         out.account = ref(kubernetes, "serviceaccount").value_or(TokenClaims::Ref());
         out.pod = ref(kubernetes, "pod");
         out.node = ref(kubernetes, "node");

@@ -67,6 +67,12 @@ base::Result<std::string> compact_json(std::string_view text);
 // as.
 base::Result<boost::json::value> parse_json(std::string_view text, int max_depth = kMaxJsonDepth);
 
+// The member of that name, or null, also if `object` is no object. It points into `object`.
+const boost::json::value* find_member(const boost::json::value& object, std::string_view name);
+// The member of that name if it is a string; otherwise "". The overload saves a copy of the object.
+std::string string_member(const boost::json::value& object, std::string_view name);
+std::string string_member(const boost::json::object& object, std::string_view name);
+
 // Kind and apiVersion of a JSON object without reading the rest of it into a message.
 base::Result<TypeMeta> peek_type(std::string_view text);
 

@@ -131,4 +131,17 @@ base::Status from_value(const json::value& value, google::protobuf::Message* mes
     return from_json(json_text(value), message, type, problems);
 }
 
+const json::value* find_member(const json::value& object, std::string_view name) {
+    return object.is_object() ? object.get_object().if_contains(name) : nullptr;
+}
+
+std::string string_member(const json::value& object, std::string_view name) {
+    return object.is_object() ? string_member(object.get_object(), name) : "";
+}
+
+std::string string_member(const json::object& object, std::string_view name) {
+    const auto* value = object.if_contains(name);
+    return value != nullptr && value->is_string() ? std::string(value->get_string()) : "";
+}
+
 }  // namespace api

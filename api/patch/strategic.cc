@@ -111,15 +111,10 @@ json::value plain(json::value v) {
     return v;
 }
 
-const json::value* key_of(const json::value& element, std::string_view merge_key) {
-    const auto* object = element.if_object();
-    return object == nullptr ? nullptr : object->if_contains(merge_key);
-}
-
 // What makes two elements of a list the same one: their key, or, without one, their value.
 std::optional<std::string> identity(const json::value& element, std::string_view merge_key) {
     if (merge_key.empty()) return json_text(element);
-    const auto* key = key_of(element, merge_key);
+    const auto* key = find_member(element, merge_key);
     if (key == nullptr) return {};
     return json_text(*key);
 }
@@ -387,7 +382,7 @@ base::Result<json::array> StrategicMerger::merge_elements(json::array original,
         if (text != nullptr && *text == "replace") {
             replace = true;
         } else if (text != nullptr && *text == "delete") {
-            if (key_of(element, field.merge_key) == nullptr)
+            if (find_member(element, field.merge_key) == nullptr)
                 return no_merge_key(element, field.merge_key);
             doomed.push_back(element);
         } else if (text != nullptr && *text == "merge") {
@@ -404,7 +399,7 @@ base::Result<json::array> StrategicMerger::merge_elements(json::array original,
     Positions at(original, field.merge_key);
     std::vector<bool> was_merged(original.size() + changes.size());
     for (const auto& change : changes) {
-        if (key_of(change, field.merge_key) == nullptr)
+        if (find_member(change, field.merge_key) == nullptr)
             return no_merge_key(change, field.merge_key);
         if (const auto i = at.find(change)) {
             if (was_merged[*i] && !budget_.draw_value(original[*i])) return budget_.error();

@@ -150,10 +150,10 @@ base::Task<void> ExternalSigner::fetch() {
 base::Task<void> ExternalSigner::check_header(std::string encoded) {
     CO_TRY(const std::string text, base::base64url_decode(encoded));
     CO_TRY(const auto header, api::parse_json(text, api::Budget()));
-    if (string_member(header, "typ") != "JWT") co_return base::unavailable("bad type");
-    const std::string id = string_member(header, "kid");
+    if (api::string_member(header, "typ") != "JWT") co_return base::unavailable("bad type");
+    const std::string id = api::string_member(header, "kid");
     CO_TRY_VOID(check_signer_key_id(id));
-    const std::string algorithm = string_member(header, "alg");
+    const std::string algorithm = api::string_member(header, "alg");
     if (algorithm != "RS256" && algorithm != "ES256" && algorithm != "ES384" &&
         algorithm != "ES512")
         co_return base::unavailable(fmt::format("bad signing algorithm {:?}", algorithm));

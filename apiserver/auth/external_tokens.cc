@@ -4,6 +4,7 @@
 #include <cmath>
 
 #include "api/codec/bounded.h"
+#include "api/codec/json.h"
 #include "api/proto/authentication_v1.pb.h"
 #include "api/util.h"
 #include "apiserver/auth/issuer_keys.h"
@@ -228,14 +229,14 @@ base::Task<User> ExternalTokens::verify_jwt(std::string token, Waiter waiter) {
     if (const auto known = verified_.find(digest)) co_return *known;
     const auto jws = base::split_jws(token);
     const auto claims = api::parse_json(jws ? jws->payload : "", api::Budget());
-    std::string url = claims ? string_member(*claims, "iss") : "";
+    std::string url = claims ? api::string_member(*claims, "iss") : "";
     // Google omits the scheme in some tokens.
     if (url == "accounts.google.com") url.insert(0, "https://");
     std::shared_ptr<const Issuer> issuer;
     if (const auto issuers = issuers_.lock(); issuers->contains(url)) issuer = issuers->at(url);
     if (!issuer) co_return base::not_found("unknown issuer");
     CO_TRY(const auto header, api::parse_json(jws->header, api::Budget()));
-    const std::string algorithm = string_member(header, "alg");
+    const std::string algorithm = api::string_member(header, "alg");
     if (std::ranges::count(issuer->algorithms, algorithm) == 0 ||
         header.get_object().contains("crit"))
         co_return unauthenticated("unsupported signing algorithm or critical header");
@@ -243,7 +244,7 @@ base::Task<User> ExternalTokens::verify_jwt(std::string token, Waiter waiter) {
         id != nullptr && !id->is_string() && !id->is_null())
         co_return unauthenticated("the key ID is not a string");
     CO_TRY(auto ttl, check_registered_claims(claims->get_object(), issuer->rules.issuer()));
-    if (const auto id = string_member(header, "kid");
+    if (const auto id = api::string_member(header, "kid");
         !issuer->keys->verifies(*jws, algorithm, id)) {
         const auto refresh = [&] { return issuer->keys->refresh(std::move(waiter)); };
         CO_TRY_VOID(co_await on_api_loop<void>(&loop_, refresh));

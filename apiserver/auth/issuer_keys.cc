@@ -27,7 +27,7 @@ constexpr std::chrono::seconds kRefetchAfterSuccess{300};
 // The public key of an RSA or EC JSON Web Key (RFC 7518, section 6) in PEM; "" for anything else.
 std::string jwk_to_pem(const boost::json::value& jwk) {
     const auto bytes = [&](const char* name) {
-        std::string text = string_member(jwk, name);
+        std::string text = api::string_member(jwk, name);
         std::erase(text, '=');
         return base::base64url_decode(text).value_or("");
     };
@@ -38,9 +38,9 @@ std::string jwk_to_pem(const boost::json::value& jwk) {
     };
     std::string modulus = bytes("n");
     std::string exponent = bytes("e");
-    std::string curve = string_member(jwk, "crv");
+    std::string curve = api::string_member(jwk, "crv");
     std::string point = "\x04" + bytes("x") + bytes("y");
-    const std::string type = string_member(jwk, "kty");
+    const std::string type = api::string_member(jwk, "kty");
     std::vector<OSSL_PARAM> parameters;
     if (type == "RSA")
         parameters = {integer(OSSL_PKEY_PARAM_RSA_N, modulus),
@@ -68,11 +68,6 @@ std::string jwk_to_pem(const boost::json::value& jwk) {
 }
 
 }  // namespace
-
-std::string string_member(const boost::json::value& object, std::string_view name) {
-    const auto* value = object.is_object() ? object.get_object().if_contains(name) : nullptr;
-    return value != nullptr && value->is_string() ? std::string(value->get_string()) : "";
-}
 
 bool IssuerKeys::serves(const files::Issuer& issuer) const {
     return issuer.url() == issuer_.url() && issuer.discoveryurl() == issuer_.discoveryurl() &&
@@ -123,9 +118,9 @@ base::Task<std::string> IssuerKeys::discover_jwks_uri() {
     if (!discovery && discovery.error().code != base::Code::kCancelled && !jwks_uri_.empty())
         co_return std::string(jwks_uri_);
     if (!discovery) co_return discovery.error();
-    if (const auto named = string_member(*discovery, "issuer"); named != issuer_.url())
+    if (const auto named = api::string_member(*discovery, "issuer"); named != issuer_.url())
         co_return base::unavailable(fmt::format("{} names another issuer, {:?}", url, named));
-    co_return string_member(*discovery, "jwks_uri");
+    co_return api::string_member(*discovery, "jwks_uri");
 }
 
 base::Task<void> IssuerKeys::fetch_keys() {
@@ -138,8 +133,8 @@ base::Task<void> IssuerKeys::fetch_keys() {
             fmt::format("{} is not a key set with at most {} keys", url, kMaxIssuerKeys));
     std::vector<Key> fetched;
     for (const auto& jwk : keys->get_array())
-        if (auto pem = jwk_to_pem(jwk); !pem.empty() && string_member(jwk, "use") != "enc")
-            fetched.push_back({string_member(jwk, "kid"), std::move(pem), {}});
+        if (auto pem = jwk_to_pem(jwk); !pem.empty() && api::string_member(jwk, "use") != "enc")
+            fetched.push_back({api::string_member(jwk, "kid"), std::move(pem), {}});
     *keys_.lock() = std::move(fetched);
     co_return base::Status();
 }

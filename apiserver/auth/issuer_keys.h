@@ -18,9 +18,6 @@
 
 namespace apiserver {
 
-// "" unless `object` is an object with a string of this name.
-std::string string_member(const boost::json::value& object, std::string_view name);
-
 class IssuerKeys {
   public:
     IssuerKeys(base::Loop& loop, files::Issuer issuer, EgressProxy proxy)

@@ -8,6 +8,7 @@
 #include <set>
 
 #include "api/codec/bounded.h"
+#include "api/codec/json.h"
 #include "api/codec/server_json.h"
 #include "api/proto/core_v1_config.pb.h"
 #include "api/proto/core_v1_node.pb.h"
@@ -38,9 +39,7 @@ base::Error gone(std::string why) {
 // The key's name in the token's header; "" when it has none.
 std::string key_id(const std::string& header) {
     const auto value = api::parse_json(header, api::Budget()).value_or(nullptr);
-    if (!value.is_object()) return {};
-    const auto* id = value.as_object().if_contains("kid");
-    return id != nullptr && id->is_string() ? std::string(id->as_string()) : std::string();
+    return api::string_member(value, "kid");
 }
 
 }  // namespace

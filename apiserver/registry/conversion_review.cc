@@ -20,17 +20,6 @@ namespace {
 
 constexpr std::string_view kGroup = "apiextensions.k8s.io/";
 
-std::string text_at(const json::value& object, std::string_view name) {
-    const auto* members = object.if_object();
-    const auto* value = members == nullptr ? nullptr : members->if_contains(name);
-    return value != nullptr && value->is_string() ? std::string(value->get_string()) : "";
-}
-
-const json::value* member(const json::value& object, std::string_view name) {
-    const auto* members = object.if_object();
-    return members == nullptr ? nullptr : members->if_contains(name);
-}
-
 std::string kind_of(const api::ResourceInfo& resource) {
     return fmt::format("{}, Kind={}", resource.api_version(), resource.kind);
 }
@@ -46,24 +35,25 @@ base::Result<json::array> read_answer(const std::string& answer, const std::stri
     const std::string version = std::string(kGroup) + review_version;
     // Servers of v1beta1 were never asked to repeat these.
     const bool strict = review_version == "v1";
-    if (const auto type = text_at(review, "apiVersion"), kind = text_at(review, "kind");
+    if (const auto type = api::string_member(review, "apiVersion"),
+        kind = api::string_member(review, "kind");
         strict && (type != version || kind != "ConversionReview"))
         return fault(
             fmt::format("expected webhook response of {}, Kind=ConversionReview, got {}, Kind={}",
                         version, type.find('/') == std::string::npos ? "/" + type : type, kind));
-    const auto* response = member(review, "response");
+    const auto* response = api::find_member(review, "response");
     if (response == nullptr || !response->is_object()) return fault("no response provided");
-    if (const auto said = text_at(*response, "uid"); strict && said != uid)
+    if (const auto said = api::string_member(*response, "uid"); strict && said != uid)
         return fault(fmt::format("expected response.uid=\"{}\", got \"{}\"", uid, said));
-    const auto* result = member(*response, "result");
-    const std::string status = result == nullptr ? "" : text_at(*result, "status");
+    const auto* result = api::find_member(*response, "result");
+    const std::string status = result == nullptr ? "" : api::string_member(*result, "status");
     if (status != "Success") {
-        const std::string message = result == nullptr ? "" : text_at(*result, "message");
+        const std::string message = result == nullptr ? "" : api::string_member(*result, "message");
         return fault(message.empty()
                          ? fmt::format("response.result.status was '{}', not 'Success'", status)
                          : message);
     }
-    const auto* objects = member(*response, "convertedObjects");
+    const auto* objects = api::find_member(*response, "convertedObjects");
     if (objects == nullptr || !objects->is_array()) return json::array();
     return objects->get_array();
 }
@@ -94,7 +84,8 @@ base::Status take_metadata(const api::meta::ObjectMeta& was, api::meta::ObjectMe
 
 base::Result<api::ObjectPtr> read_object(const json::value& converted, const api::Message& was,
                                          const api::ResourceInfo& to) {
-    const std::string version = text_at(converted, "apiVersion"), kind = text_at(converted, "kind");
+    const std::string version = api::string_member(converted, "apiVersion"),
+                      kind = api::string_member(converted, "kind");
     if (version != to.api_version())
         return fault(fmt::format("invalid groupVersion (expected {}, received {})",
                                  to.api_version(), version));

@@ -150,11 +150,6 @@ boost::json::value json_of(const api::Message& object, const api::ResourceInfo& 
     return api::to_value(*bare, type_meta(resource));
 }
 
-std::string text_of(const boost::json::object& object, const char* name) {
-    const auto* value = object.if_contains(name);
-    return value != nullptr && value->is_string() ? std::string(value->get_string()) : "";
-}
-
 // Records an update without parsing the entries that it leaves alone. Most updates change only what
 // their manager owns already, so that only a time is new. After false, `entries` is unspecified.
 bool update_affected(ManagedFields* entries, const apply::Author& by, MessageChanges& changes) {
@@ -200,8 +195,8 @@ bool update_affected(ManagedFields* entries, const apply::Author& by, MessageCha
 base::Status check_configuration(const api::ResourceInfo& asked, const boost::json::value& value) {
     if (!value.is_object()) return api::bad_request("error decoding patch: expected an object");
     const auto& object = value.get_object();
-    const std::string version = text_of(object, "apiVersion");
-    const std::string kind = text_of(object, "kind");
+    const std::string version = api::string_member(object, "apiVersion");
+    const std::string kind = api::string_member(object, "kind");
     if (version != asked.api_version() || kind != asked.kind)
         return api::bad_request(std::string("invalid object type: ") +
                                 (version.find('/') == version.npos ? "/" : "") + version +

@@ -21,14 +21,8 @@ using std::chrono::seconds;
 
 const json::value& at(const json::value& from, std::string_view field) {
     static const json::value kNone;
-    const auto* object = from.if_object();
-    const auto* found = object == nullptr ? nullptr : object->if_contains(field);
+    const auto* found = api::find_member(from, field);
     return found == nullptr ? kNone : *found;
-}
-
-std::string text(const json::value& from, std::string_view field) {
-    const auto* found = at(from, field).if_string();
-    return found == nullptr ? std::string() : std::string(*found);
 }
 
 // Empty where there is none.
@@ -47,7 +41,7 @@ base::Result<std::int64_t> milli(const json::value& amount) {
 }
 
 base::Result<WallTime> time(const json::value& from) {
-    const std::string written = text(from, "timestamp");
+    const std::string written = api::string_member(from, "timestamp");
     if (written.empty()) return WallTime();
     TRY(const auto read, api::codec::parse_rfc3339(written, false));
     return WallTime(seconds(read.seconds));
@@ -66,14 +60,14 @@ base::Result<Samples> read_pod_metrics(const json::value& list, const std::strin
     for (const auto& pod : array(list, "items")) {
         Sample sample;
         TRY(sample.at, time(pod));
-        if (const std::string window = text(pod, "window"); !window.empty()) {
+        if (const std::string window = api::string_member(pod, "window"); !window.empty()) {
             TRY(const std::int64_t nanos, base::parse_go_duration(window));
             sample.window = std::chrono::duration_cast<seconds>(std::chrono::nanoseconds(nanos));
         }
         bool found = false;
         bool lacks = false;
         for (const auto& c : array(pod, "containers")) {
-            if (!container.empty() && text(c, "name") != container) continue;
+            if (!container.empty() && api::string_member(c, "name") != container) continue;
             const auto& used = at(at(c, "usage"), resource);
             found = true;
             lacks = lacks || used.is_null();
@@ -81,7 +75,7 @@ base::Result<Samples> read_pod_metrics(const json::value& list, const std::strin
             TRY(const std::int64_t value, milli(used));
             sample.value = capped_sum(sample.value, value);
         }
-        if (found && !lacks) out[text(at(pod, "metadata"), "name")] = sample;
+        if (found && !lacks) out[api::string_member(at(pod, "metadata"), "name")] = sample;
     }
     return out;
 }
@@ -96,7 +90,7 @@ base::Result<Samples> read_metric_values(const json::value& list) {
         else
             sample.window = seconds(60);
         TRY(sample.value, milli(at(item, "value")));
-        out[text(at(item, "describedObject"), "name")] = sample;
+        out[api::string_member(at(item, "describedObject"), "name")] = sample;
     }
     return out;
 }

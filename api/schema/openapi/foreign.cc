@@ -3,6 +3,7 @@
 #include <vector>
 
 #include "api/codec/bounded.h"
+#include "api/codec/json.h"
 
 namespace api {
 namespace {
@@ -10,11 +11,6 @@ namespace {
 namespace json = boost::json;
 
 constexpr std::string_view kDefinitions = "#/definitions/";
-
-std::string reference_in(const json::value& value) {
-    const auto* found = value.is_object() ? value.get_object().if_contains("$ref") : nullptr;
-    return found != nullptr && found->is_string() ? std::string(found->get_string()) : "";
-}
 
 // Null when there is no such object.
 const json::value* target_of(std::string_view reference, const json::value& document) {
@@ -32,7 +28,8 @@ void for_references(json::value& value, const Visit& visit) {
     if (auto* fields = value.if_object())
         for (auto& one : *fields)
             for_references(one.value(), visit);
-    if (const auto reference = reference_in(value); !reference.empty()) visit(reference, &value);
+    if (const auto reference = api::string_member(value, "$ref"); !reference.empty())
+        visit(reference, &value);
 }
 
 }  // namespace

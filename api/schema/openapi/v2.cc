@@ -2,6 +2,7 @@
 
 #include <boost/json.hpp>
 
+#include "api/codec/json.h"
 #include "api/codec/json_equal.h"
 #include "api/codec/yaml.h"
 #include "base/bytes.h"
@@ -36,11 +37,6 @@ class Writer {
     std::string out_;
 };
 
-std::string_view string_at(const json::object& o, std::string_view key) {
-    const auto* v = o.if_contains(key);
-    return v != nullptr && v->is_string() ? std::string_view(v->get_string()) : std::string_view();
-}
-
 const json::object* object_at(const json::object& o, std::string_view key) {
     const auto* v = o.if_contains(key);
     return v == nullptr ? nullptr : v->if_object();
@@ -63,7 +59,7 @@ void strings_field(Writer* out, int field, const json::object& o, std::string_vi
 }
 
 void string_field(Writer* out, int field, const json::object& o, std::string_view key) {
-    if (const auto value = string_at(o, key); !value.empty()) out->text(field, value);
+    if (const auto value = api::string_member(o, key); !value.empty()) out->text(field, value);
 }
 
 // name = 1, value = 2, as every Named… message has them.
@@ -95,7 +91,7 @@ Writer schema(const json::object& o) {
         item.message(1, schema(*inner));
         out.message(21, item);
     }
-    if (const auto type = string_at(o, "type"); !type.empty()) {
+    if (const auto type = api::string_member(o, "type"); !type.empty()) {
         Writer item;
         item.text(1, type);
         out.message(22, item);
@@ -118,7 +114,7 @@ Writer schema(const json::object& o) {
 // A ParametersItem.
 Writer parameter(const json::object& o) {
     const bool required = o.contains("required") && json_equal(o.at("required"), true);
-    const auto in = string_at(o, "in");
+    const auto in = api::string_member(o, "in");
     Writer kind;
     if (in == "body") {
         Writer body;
