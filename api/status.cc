@@ -18,7 +18,8 @@ using base::Error;
 
 namespace {
 
-// One row a reason: what it is in HTTP and inside.
+// One row a reason: what it is in HTTP and inside. An error without a Status gets the first
+// reason that has its code.
 struct Reason {
     std::string_view name;
     int http;
@@ -29,21 +30,21 @@ constexpr Reason kReasons[] = {
     {"Unauthorized", 401, Code::kUnauthenticated},
     {"Forbidden", 403, Code::kPermissionDenied},
     {"NotFound", 404, Code::kNotFound},
-    {"MethodNotAllowed", 405, Code::kUnimplemented},
     {"NotAcceptable", 406, Code::kInvalidArgument},
     {"AlreadyExists", 409, Code::kAlreadyExists},
     {"Conflict", 409, Code::kAborted},
-    {"Gone", 410, Code::kOutOfRange},
     {"Expired", 410, Code::kOutOfRange},
-    {"RequestEntityTooLarge", 413, Code::kResourceExhausted},
     {"UnsupportedMediaType", 415, Code::kInvalidArgument},
     {"Invalid", 422, Code::kInvalidArgument},
     {"TooManyRequests", 429, Code::kResourceExhausted},
     {"InternalError", 500, Code::kInternal},
-    {"ServerTimeout", 500, Code::kUnavailable},
     {"NotImplemented", 501, Code::kUnimplemented},
     {"ServiceUnavailable", 503, Code::kUnavailable},
     {"Timeout", 504, Code::kDeadlineExceeded},
+    {"MethodNotAllowed", 405, Code::kUnimplemented},
+    {"Gone", 410, Code::kOutOfRange},
+    {"RequestEntityTooLarge", 413, Code::kResourceExhausted},
+    {"ServerTimeout", 500, Code::kUnavailable},
 };
 
 Code code_of(std::string_view reason, int http) {
@@ -55,40 +56,11 @@ Code code_of(std::string_view reason, int http) {
 }
 
 const Reason& reason_for(Code code) {
-    const auto named = [](std::string_view name) -> const Reason& {
-        const auto* it = std::find_if(std::begin(kReasons), std::end(kReasons),
-                                      [&](const Reason& r) { return r.name == name; });
-        CHECK(it != std::end(kReasons));
-        return *it;
-    };
-    switch (code) {
-        case Code::kInvalidArgument:
-            return named("BadRequest");
-        case Code::kUnauthenticated:
-            return named("Unauthorized");
-        case Code::kPermissionDenied:
-            return named("Forbidden");
-        case Code::kNotFound:
-            return named("NotFound");
-        case Code::kAlreadyExists:
-            return named("AlreadyExists");
-        case Code::kAborted:
-        case Code::kFailedPrecondition:
-            return named("Conflict");
-        case Code::kOutOfRange:
-            return named("Expired");
-        case Code::kResourceExhausted:
-            return named("TooManyRequests");
-        case Code::kUnimplemented:
-            return named("NotImplemented");
-        case Code::kUnavailable:
-            return named("ServiceUnavailable");
-        case Code::kDeadlineExceeded:
-        case Code::kCancelled:
-            return named("Timeout");
-        default:
-            return named("InternalError");
-    }
+    if (code == Code::kFailedPrecondition) code = Code::kAborted;
+    if (code == Code::kCancelled) code = Code::kDeadlineExceeded;
+    for (const auto& r : kReasons)
+        if (r.code == code) return r;
+    return reason_for(Code::kInternal);
 }
 
 MetaStatus failure(std::string_view reason, int http, std::string message) {
