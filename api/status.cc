@@ -63,18 +63,9 @@ const Reason& reason_for(Code code) {
     return reason_for(Code::kInternal);
 }
 
-MetaStatus failure(std::string_view reason, int http, std::string message) {
-    MetaStatus out;
-    out.set_status("Failure");
-    out.set_message(std::move(message));
-    if (!reason.empty()) out.set_reason(std::string(reason));
-    out.set_code(http);
-    return out;
-}
-
 MetaStatus failure(std::string_view reason, std::string message) {
     for (const auto& r : kReasons)
-        if (r.name == reason) return failure(reason, r.http, std::move(message));
+        if (r.name == reason) return failure_status(reason, r.http, std::move(message));
     CHECK(false, "{} is no reason", reason);
 }
 
@@ -372,12 +363,17 @@ Error internal(std::string_view message) {
     return make(std::move(s));
 }
 
+MetaStatus failure_status(std::string_view reason, int http, std::string message) {
+    MetaStatus out;
+    out.set_status("Failure");
+    out.set_message(std::move(message));
+    if (!reason.empty()) out.set_reason(std::string(reason));
+    out.set_code(http);
+    return out;
+}
+
 Error unclassified(std::string message) {
-    MetaStatus s;
-    s.set_status("Failure");
-    s.set_code(500);
-    s.set_message(std::move(message));
-    return from_status(std::move(s));
+    return make(failure_status("", 500, std::move(message)));
 }
 
 Error service_unavailable(std::string_view message) {

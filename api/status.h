@@ -101,6 +101,8 @@ base::Error not_implemented(std::string_view message);      // 501
 // 404 for a path that no resource has.
 base::Error no_such_path();
 
+// A failed Status without details, for from_status(). An empty `reason` stays unset.
+meta::Status failure_status(std::string_view reason, int http, std::string message);
 // The Status of any error: its own, or one made from its code.
 ::k8s::io::apimachinery::pkg::apis::meta::v1::Status to_status(const base::Error& error);
 int http_status(const base::Error& error);

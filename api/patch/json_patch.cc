@@ -21,12 +21,9 @@ constexpr std::size_t kMaxOperations = 10'000;
 constexpr std::size_t kMaxShifted = 50'000'000;
 
 base::Error does_not_apply(std::string why) {
-    meta::Status s;
-    s.set_status("Failure");
-    s.set_reason("Invalid");
-    s.set_code(422);
-    s.set_message("the server rejected our request due to an error in our request: " +
-                  std::move(why));
+    auto s = failure_status(
+        "Invalid", 422,
+        "the server rejected our request due to an error in our request: " + std::move(why));
     s.mutable_details();
     return from_status(std::move(s));
 }

@@ -41,12 +41,7 @@ struct FieldSchema {
 };
 
 base::Error unprocessable(std::string message) {
-    meta::Status s;
-    s.set_status("Failure");
-    s.set_reason("Invalid");
-    s.set_code(422);
-    s.set_message(std::move(message));
-    return from_status(std::move(s));
+    return from_status(failure_status("Invalid", 422, std::move(message)));
 }
 
 base::Error no_merge_key(const json::value& element, std::string_view key) {
