@@ -117,10 +117,7 @@ base::Task<void> PodWriter::preempt(PodPtr pod, std::string why) {
     CO_TRY_VOID(co_await client_->patch(api::resource_of<Pod>(), pod->metadata().namespace_(),
                                         pod->metadata().name(), api::PatchType::kStrategic,
                                         std::move(patch), std::string("status")));
-    api::DeleteOptions options;
-    options.uid = pod->metadata().uid();
-    co_return co_await client_->remove<Pod>(pod->metadata().namespace_(), pod->metadata().name(),
-                                            std::move(options));
+    co_return co_await client_->remove_exactly(*pod);
 }
 
 }  // namespace scheduler

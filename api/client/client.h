@@ -173,6 +173,15 @@ class Client {
         co_return co_await remove(resource_of<T>(), std::move(namespace_name), std::move(name),
                                   std::move(options));
     }
+    // Deletes `object`, but not a newer one of the same name: that is a Conflict. It reads `object`
+    // before it returns.
+    template <class T>
+    base::Task<void> remove_exactly(const T& object) {
+        DeleteOptions options;
+        options.uid = object.metadata().uid();
+        return remove<T>(object.metadata().namespace_(), object.metadata().name(),
+                         std::move(options));
+    }
 };
 
 }  // namespace api

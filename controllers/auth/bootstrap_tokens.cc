@@ -95,10 +95,7 @@ class BootstrapTokens final : public api::Controller {
             queue().add_after(key, left);
             co_return base::Status();
         }
-        api::DeleteOptions options;
-        options.uid = token->metadata().uid();
-        const auto gone = co_await cleaner_->remove<Secret>(
-            token->metadata().namespace_(), token->metadata().name(), std::move(options));
+        const auto gone = co_await cleaner_->remove_exactly(*token);
         if (!gone && !api::is_not_found(gone.error())) co_return gone.error();
         co_return base::Status();
     }

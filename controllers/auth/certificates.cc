@@ -213,10 +213,7 @@ class Certificates final : public api::Controller {
     }
 
     base::Task<void> remove(api::Ptr<CertificateSigningRequest> request) {
-        api::DeleteOptions options;
-        options.uid = request->metadata().uid();
-        const auto removed = co_await client_->remove<CertificateSigningRequest>(
-            std::string(), request->metadata().name(), std::move(options));
+        const auto removed = co_await client_->remove_exactly(*request);
         if (!removed && !api::is_not_found(removed.error())) co_return removed.error();
         co_return base::Status();
     }

@@ -71,10 +71,7 @@ class TokenSecrets final : public api::Controller {
             account = found ? *found : nullptr;
         }
         if (account == nullptr || (!uid.empty() && account->metadata().uid() != uid)) {
-            api::DeleteOptions options;
-            options.uid = secret->metadata().uid();
-            co_return co_await client_->remove<Secret>(ns, secret->metadata().name(),
-                                                       std::move(options));
+            co_return co_await client_->remove_exactly(*secret);
         }
         co_return co_await fill(secret, account);
     }

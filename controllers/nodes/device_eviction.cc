@@ -190,10 +190,7 @@ class DeviceEviction final : public api::Controller {
                               api::wall_now());
         CO_TRY_VOID(co_await patch_conditions(client_, *next));
         events_.normal(*pod, "DeviceTaintManagerEviction", "Marking for deletion");
-        api::DeleteOptions options;
-        options.uid = pod->metadata().uid();
-        co_return co_await client_->remove<Pod>(pod->metadata().namespace_(),
-                                                pod->metadata().name(), std::move(options));
+        co_return co_await client_->remove_exactly(*pod);
     }
 
     // If its effect were NoExecute.

@@ -269,10 +269,7 @@ class ResourceClaims final : public api::Controller {
             pods_.get_as<Pod>(api::key_of(claim->metadata().namespace_(), owner->name()));
         if (pod == nullptr || (pod->metadata().uid() == owner->uid() && !is_done(*pod)))
             co_return base::Status();
-        api::DeleteOptions options;
-        options.uid = claim->metadata().uid();
-        const auto gone = co_await client_->remove<ResourceClaim>(
-            claim->metadata().namespace_(), claim->metadata().name(), std::move(options));
+        const auto gone = co_await client_->remove_exactly(*claim);
         if (!gone && !api::is_not_found(gone.error())) co_return gone.error();
         co_return base::Status();
     }

@@ -104,10 +104,7 @@ class TaintEviction final : public api::Controller {
         const auto marked = co_await patch_conditions(client_, *ending);
         if (!marked && !api::is_not_found(marked.error())) co_return marked.error();
         events_.normal(*pod, "TaintManagerEviction", "Marking for deletion Pod " + key);
-        api::DeleteOptions options;
-        options.uid = pod->metadata().uid();
-        const auto& m = pod->metadata();
-        auto removed = co_await client_->remove<Pod>(m.namespace_(), m.name(), std::move(options));
+        auto removed = co_await client_->remove_exactly(*pod);
         if (!removed && !api::is_not_found(removed.error())) co_return removed.error();
         co_return base::Status();
     }

@@ -344,10 +344,7 @@ class AttachDetach final : public api::Controller {
         if (view_.may_be_needed(view_.demand_on(node_name), volume.unique_name,
                                 volume.attachment.get()))
             co_return base::Status();
-        api::DeleteOptions options;
-        options.uid = volume.attachment->metadata().uid();
-        const auto gone = co_await client_->remove<Attachment>(
-            "", volume.attachment->metadata().name(), std::move(options));
+        const auto gone = co_await client_->remove_exactly(*volume.attachment);
         if (!gone && !api::is_not_found(gone.error())) co_return gone.error();
         co_return base::Status();
     }

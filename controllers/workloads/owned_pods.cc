@@ -207,11 +207,8 @@ base::Awaitable<OwnedPods::Done> OwnedPods::remove(std::string key, api::ObjectP
 }
 
 base::Task<void> OwnedPods::remove_one(std::string key, api::ObjectPtr owner, PodPtr pod) {
-    api::DeleteOptions options;
-    options.uid = pod->metadata().uid();
     const auto& m = pod->metadata();
-    const auto removed =
-        co_await client_->remove<Pod>(m.namespace_(), m.name(), std::move(options));
+    const auto removed = co_await client_->remove_exactly(*pod);
     if (removed) {
         pods_.barrier().deleted(queue_, key, *pod);
         if (!api::is_deleting(*pod)) queue_.add(key);
