@@ -6,6 +6,7 @@
 
 #include <algorithm>
 #include <array>
+#include <ctime>
 #include <set>
 #include <string>
 
@@ -117,6 +118,11 @@ Status check_extension(X509_EXTENSION* extension) {
 }
 
 }  // namespace
+
+std::int64_t asn1_seconds(const ASN1_TIME* time) {
+    std::tm parts{};
+    return ASN1_TIME_to_tm(time, &parts) == 1 ? timegm(&parts) : 0;
+}
 
 std::string_view asn1_bytes(const ASN1_STRING* text) {
     return {reinterpret_cast<const char*>(ASN1_STRING_get0_data(text)),

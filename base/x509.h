@@ -4,6 +4,7 @@
 
 #include <openssl/x509.h>
 
+#include <cstdint>
 #include <memory>
 #include <string_view>
 #include <vector>
@@ -12,10 +13,15 @@
 
 namespace base {
 
-struct FreeX509 {
-    void operator()(X509* certificate) const { X509_free(certificate); }
+// The deleter for a std::unique_ptr that owns an object of OpenSSL. It calls `Release`.
+template <auto Release>
+struct Free {
+    template <class T>
+    void operator()(T* object) const {
+        Release(object);
+    }
 };
-using X509Ptr = std::unique_ptr<X509, FreeX509>;
+using X509Ptr = std::unique_ptr<X509, Free<X509_free>>;
 
 // InvalidArgument, with the cause, if Go would not parse a certificate that OpenSSL has decoded.
 Status check_x509(const X509* certificate);
@@ -28,5 +34,8 @@ std::vector<X509Ptr> certificates_in(std::string_view pem);
 
 // A view of the content of `text`.
 std::string_view asn1_bytes(const ASN1_STRING* text);
+
+// Seconds since the Unix epoch; 0 if `time` is malformed.
+std::int64_t asn1_seconds(const ASN1_TIME* time);
 
 }  // namespace base

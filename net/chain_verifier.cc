@@ -26,13 +26,13 @@ constexpr int kMaxRsaBits = 8192;
 void free_certificates(STACK_OF(X509) * certificates) {
     sk_X509_pop_free(certificates, X509_free);
 }
-using CertificateStack = std::unique_ptr<STACK_OF(X509), Free<free_certificates>>;
+using CertificateStack = std::unique_ptr<STACK_OF(X509), base::Free<free_certificates>>;
 
 // Null if the certificate lacks it. Only version 3 has extensions.
 template <class T, void (*Release)(T*)>
-std::unique_ptr<T, Free<Release>> decoded(const X509* certificate, int nid) {
+std::unique_ptr<T, base::Free<Release>> decoded(const X509* certificate, int nid) {
     if (X509_get_version(certificate) != X509_VERSION_3) return nullptr;
-    return std::unique_ptr<T, Free<Release>>(
+    return std::unique_ptr<T, base::Free<Release>>(
         static_cast<T*>(X509_get_ext_d2i(certificate, nid, nullptr, nullptr)));
 }
 

@@ -9,14 +9,15 @@
 #include <openssl/x509v3.h>
 
 #include "base/file.h"
+#include "base/x509.h"
 #include "net/tls_session.h"
 
 namespace net {
 namespace {
 
-using RequestPtr = std::unique_ptr<X509_REQ, Free<X509_REQ_free>>;
-using NamesPtr = std::unique_ptr<GENERAL_NAMES, Free<GENERAL_NAMES_free>>;
-using ExtensionPtr = std::unique_ptr<X509_EXTENSION, Free<X509_EXTENSION_free>>;
+using RequestPtr = std::unique_ptr<X509_REQ, base::Free<X509_REQ_free>>;
+using NamesPtr = std::unique_ptr<GENERAL_NAMES, base::Free<GENERAL_NAMES_free>>;
+using ExtensionPtr = std::unique_ptr<X509_EXTENSION, base::Free<X509_EXTENSION_free>>;
 
 constexpr long kClockSkewSeconds = kBackdating.count();
 
@@ -306,12 +307,10 @@ base::Result<CertificateInfo> parse_certificate(std::string_view pem) {
         written_by([&](BIO* bio) { return i2d_PUBKEY_bio(bio, X509_get0_pubkey(cert.get())); }));
     info.is_ca = X509_check_ca(cert.get()) == 1;
     const auto time_of = [](const ASN1_TIME* t) {
-        std::tm parts{};
-        ASN1_TIME_to_tm(t, &parts);
         // The clock overflows in 2262, and RFC 5280 gives 9999 to a certificate without expiry.
         constexpr std::time_t kYear2200 = 7'258'118'400;
         return std::chrono::system_clock::from_time_t(
-            std::clamp<std::time_t>(timegm(&parts), 0, kYear2200));
+            std::clamp<std::time_t>(base::asn1_seconds(t), 0, kYear2200));
     };
     info.not_before = time_of(X509_get0_notBefore(cert.get()));
     info.not_after = time_of(X509_get0_notAfter(cert.get()));

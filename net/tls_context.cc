@@ -25,7 +25,7 @@
 namespace net {
 namespace {
 
-using ContextPtr = std::unique_ptr<SSL_CTX, Free<SSL_CTX_free>>;
+using ContextPtr = std::unique_ptr<SSL_CTX, base::Free<SSL_CTX_free>>;
 
 std::string source_name(const PemSource& source) {
     return source.pem.empty() ? source.file : "the given PEM text";
@@ -57,11 +57,6 @@ std::string day_of(std::int64_t seconds) {
     gmtime_r(&time, &parts);
     char text[32];
     return std::string(text, std::strftime(text, sizeof text, "%Y-%m-%d %H:%M UTC", &parts));
-}
-
-std::int64_t seconds_of(const ASN1_TIME* time) {
-    std::tm parts{};
-    return ASN1_TIME_to_tm(time, &parts) == 1 ? timegm(&parts) : 0;
 }
 
 // The SHA-256 of each certificate, in order. `sent` may be null. Empty if OpenSSL fails.
@@ -109,7 +104,7 @@ base::Result<std::int64_t> use_certificate(SSL_CTX* ctx, const PemSource& cert_s
     }
     std::int64_t end = INT64_MAX;
     for (const CertPtr& cert : chain)
-        end = std::min(end, seconds_of(X509_get0_notAfter(cert.get())));
+        end = std::min(end, base::asn1_seconds(X509_get0_notAfter(cert.get())));
     return end;
 }
 
@@ -391,7 +386,8 @@ std::optional<std::int64_t> TlsContext::trusted_until(X509* certificate, STACK_O
     std::string key = (as_front_proxy ? "p" : "c") + digests;
     if (const auto* known = verified_.find(key); known && known->first <= now && now < known->second)
         return known->second;
-    const std::unique_ptr<X509_STORE_CTX, Free<X509_STORE_CTX_free>> chain(X509_STORE_CTX_new());
+    const std::unique_ptr<X509_STORE_CTX, base::Free<X509_STORE_CTX_free>> chain(
+        X509_STORE_CTX_new());
     const bool is_trusted = chain &&
                             X509_STORE_CTX_init(chain.get(), store, certificate, sent) == 1 &&
                             verify_chain(chain.get());
@@ -400,7 +396,7 @@ std::optional<std::int64_t> TlsContext::trusted_until(X509* certificate, STACK_O
     std::int64_t until = INT64_MAX;
     const STACK_OF(X509)* all = X509_STORE_CTX_get0_chain(chain.get());
     for (int i = 0; i < sk_X509_num(all); ++i)
-        until = std::min(until, seconds_of(X509_get0_notAfter(sk_X509_value(all, i))));
+        until = std::min(until, base::asn1_seconds(X509_get0_notAfter(sk_X509_value(all, i))));
     if (!digests.empty()) verified_.put(std::move(key), {now, until}, 0);
     return until;
 }
@@ -418,7 +414,7 @@ bool TlsContext::is_revoked(X509* certificate) const {
     const std::string key(der, der + size);
     OPENSSL_free(der);
     return revocations_.contains(identity_of(certificate).common_name, key,
-                                 seconds_of(X509_get0_notBefore(certificate)));
+                                 base::asn1_seconds(X509_get0_notBefore(certificate)));
 }
 
 bool TlsContext::admits(X509_STORE_CTX* chain) const {

@@ -8,6 +8,7 @@
 #include <ctime>
 
 #include "base/bytes.h"
+#include "base/x509.h"
 #include "net/call_failure.h"
 #include "net/common_name.h"
 
@@ -87,7 +88,7 @@ PeerIdentity identity_of(X509* certificate) {
     id.organizations = name_entries(subject, OBJ_nid2obj(NID_organizationName));
     static const ASN1_OBJECT* const kubernetes_uid = OBJ_txt2obj("1.3.6.1.4.1.57683.2", 1);
     id.uids = name_entries(subject, kubernetes_uid);
-    std::unique_ptr<GENERAL_NAMES, Free<GENERAL_NAMES_free>> alternatives(
+    std::unique_ptr<GENERAL_NAMES, base::Free<GENERAL_NAMES_free>> alternatives(
         static_cast<GENERAL_NAMES*>(
             X509_get_ext_d2i(certificate, NID_subject_alt_name, nullptr, nullptr)));
     for (int i = 0; alternatives && i < sk_GENERAL_NAME_num(alternatives.get()); ++i) {
@@ -105,8 +106,7 @@ PeerIdentity identity_of(X509* certificate) {
                 id.ip_addresses.emplace_back(out);
         }
     }
-    if (std::tm expiry{}; ASN1_TIME_to_tm(X509_get0_notAfter(certificate), &expiry) == 1)
-        id.not_after = timegm(&expiry);
+    id.not_after = base::asn1_seconds(X509_get0_notAfter(certificate));
     unsigned char digest[EVP_MAX_MD_SIZE];
     unsigned size = 0;
     if (X509_digest(certificate, EVP_sha256(), digest, &size) == 1)

@@ -12,22 +12,16 @@
 
 #include "base/lru_cache.h"
 #include "base/result.h"
+#include "base/x509.h"
 #include "net/revocations.h"
 #include "net/tls.h"
 
 namespace net {
 
 // Owners of OpenSSL's objects.
-template <auto F>
-struct Free {
-    template <class T>
-    void operator()(T* p) const {
-        F(p);
-    }
-};
-using CertPtr = std::unique_ptr<X509, Free<X509_free>>;
-using KeyPtr = std::unique_ptr<EVP_PKEY, Free<EVP_PKEY_free>>;
-using BioPtr = std::unique_ptr<BIO, Free<BIO_free>>;
+using CertPtr = std::unique_ptr<X509, base::Free<X509_free>>;
+using KeyPtr = std::unique_ptr<EVP_PKEY, base::Free<EVP_PKEY_free>>;
+using BioPtr = std::unique_ptr<BIO, base::Free<BIO_free>>;
 
 // "`what`: <OpenSSL's oldest queued reason>"; empties OpenSSL's queue.
 base::Error tls_error(std::string_view what);
@@ -69,7 +63,7 @@ class TlsContext {
     const ClientTls& client_options() const { return client_tls_; }
 
   private:
-    using CrlPtr = std::unique_ptr<X509_CRL, Free<X509_CRL_free>>;
+    using CrlPtr = std::unique_ptr<X509_CRL, base::Free<X509_CRL_free>>;
 
     TlsContext() = default;
     base::Status load();
@@ -96,7 +90,7 @@ class TlsContext {
     std::string stamp_;
     CrlPtr revoked_;
     Revocations revocations_;
-    std::unique_ptr<X509_STORE, Free<X509_STORE_free>> front_proxy_cas_;
+    std::unique_ptr<X509_STORE, base::Free<X509_STORE_free>> front_proxy_cas_;
     std::uint64_t generation_ = 0;
     // When each chain passed, and when it expires. A client presents the same one on every
     // connection, and verifying it is a fifth of a handshake.

@@ -10,7 +10,6 @@
 #include <openssl/x509v3.h>
 
 #include <algorithm>
-#include <ctime>
 #include <memory>
 #include <set>
 
@@ -18,23 +17,16 @@ namespace kinds {
 
 namespace {
 
-template <auto release>
-struct Free {
-    template <class T>
-    void operator()(T* pointer) const {
-        release(pointer);
-    }
-};
-using Bio = std::unique_ptr<BIO, Free<BIO_free_all>>;
-using Certificate = std::unique_ptr<X509, Free<X509_free>>;
-using Request = std::unique_ptr<X509_REQ, Free<X509_REQ_free>>;
-using Key = std::unique_ptr<EVP_PKEY, Free<EVP_PKEY_free>>;
+using Bio = std::unique_ptr<BIO, base::Free<BIO_free_all>>;
+using Certificate = std::unique_ptr<X509, base::Free<X509_free>>;
+using Request = std::unique_ptr<X509_REQ, base::Free<X509_REQ_free>>;
+using Key = std::unique_ptr<EVP_PKEY, base::Free<EVP_PKEY_free>>;
 
 void free_bytes(void* bytes) {
     OPENSSL_free(bytes);
 }
 template <class T>
-using Bytes = std::unique_ptr<T, Free<free_bytes>>;
+using Bytes = std::unique_ptr<T, base::Free<free_bytes>>;
 
 const unsigned char* begin(std::string_view bytes) {
     return reinterpret_cast<const unsigned char*>(bytes.data());
@@ -92,16 +84,11 @@ std::string bad_signing_request(std::string_view bytes) {
 
 namespace {
 
-std::string text_of(const ASN1_STRING* text) {
-    return {reinterpret_cast<const char*>(ASN1_STRING_get0_data(text)),
-            static_cast<std::size_t>(ASN1_STRING_length(text))};
-}
-
 std::vector<std::string> parts_of(const X509_NAME* name, int nid) {
     std::vector<std::string> out;
     for (int i = X509_NAME_get_index_by_NID(name, nid, -1); i >= 0;
          i = X509_NAME_get_index_by_NID(name, nid, i))
-        out.push_back(text_of(X509_NAME_ENTRY_get_data(X509_NAME_get_entry(name, i))));
+        out.emplace_back(base::asn1_bytes(X509_NAME_ENTRY_get_data(X509_NAME_get_entry(name, i))));
     return out;
 }
 
@@ -114,14 +101,15 @@ std::string ip_text(const ASN1_OCTET_STRING* bytes) {
 }
 
 void add_name(const GENERAL_NAME& name, SigningRequest* out) {
-    if (name.type == GEN_DNS) out->dns_names.push_back(text_of(name.d.dNSName));
+    if (name.type == GEN_DNS) out->dns_names.emplace_back(base::asn1_bytes(name.d.dNSName));
     if (name.type == GEN_IPADD) out->ip_addresses.push_back(ip_text(name.d.iPAddress));
-    if (name.type == GEN_EMAIL) out->emails.push_back(text_of(name.d.rfc822Name));
-    if (name.type == GEN_URI) out->uris.push_back(text_of(name.d.uniformResourceIdentifier));
+    if (name.type == GEN_EMAIL) out->emails.emplace_back(base::asn1_bytes(name.d.rfc822Name));
+    if (name.type == GEN_URI)
+        out->uris.emplace_back(base::asn1_bytes(name.d.uniformResourceIdentifier));
 }
 
 void add_names(const X509_EXTENSIONS* extensions, SigningRequest* out) {
-    const std::unique_ptr<GENERAL_NAMES, Free<GENERAL_NAMES_free>> names(
+    const std::unique_ptr<GENERAL_NAMES, base::Free<GENERAL_NAMES_free>> names(
         static_cast<GENERAL_NAMES*>(
             X509V3_get_d2i(extensions, NID_subject_alt_name, nullptr, nullptr)));
     for (int i = 0; names && i < sk_GENERAL_NAME_num(names.get()); ++i)
@@ -147,11 +135,6 @@ PublicKey described(const EVP_PKEY* key) {
     return out;
 }
 
-std::int64_t seconds_of(const ASN1_TIME* time) {
-    std::tm parts{};
-    return ASN1_TIME_to_tm(time, &parts) == 1 ? timegm(&parts) : 0;
-}
-
 void free_extensions(STACK_OF(X509_EXTENSION) * extensions) {
     sk_X509_EXTENSION_pop_free(extensions, X509_EXTENSION_free);
 }
@@ -168,7 +151,7 @@ std::optional<SigningRequest> read_signing_request(std::string_view pem) {
     if (const auto names = parts_of(subject, NID_commonName); !names.empty())
         out.common_name = names.back();
     out.organizations = parts_of(subject, NID_organizationName);
-    const std::unique_ptr<STACK_OF(X509_EXTENSION), Free<free_extensions>> extensions(
+    const std::unique_ptr<STACK_OF(X509_EXTENSION), base::Free<free_extensions>> extensions(
         X509_REQ_get_extensions(request.get()));
     add_names(extensions.get(), &out);
     return out;
@@ -185,8 +168,8 @@ std::optional<CertificateFacts> facts_of_certificate(std::string_view bytes) {
     X509* certificate = held.get();
     if (certificate == nullptr) return std::nullopt;
     CertificateFacts out{.key = described(X509_get0_pubkey(certificate)),
-                         .not_before_s = seconds_of(X509_get0_notBefore(certificate)),
-                         .not_after_s = seconds_of(X509_get0_notAfter(certificate)),
+                         .not_before_s = base::asn1_seconds(X509_get0_notBefore(certificate)),
+                         .not_after_s = base::asn1_seconds(X509_get0_notAfter(certificate)),
                          .is_authority = (X509_get_extension_flags(certificate) & EXFLAG_CA) != 0};
     add_names(X509_get0_extensions(certificate), &out.names);
     return out;

@@ -12,6 +12,7 @@
 #include "base/bytes.h"
 #include "base/clock.h"
 #include "base/log.h"
+#include "base/x509.h"
 #include "net/tls_session.h"
 
 namespace apiserver {
@@ -52,7 +53,7 @@ std::string jwk_to_pem(const boost::json::value& jwk) {
     else
         return {};
     parameters.push_back(OSSL_PARAM_construct_end());
-    const std::unique_ptr<EVP_PKEY_CTX, net::Free<EVP_PKEY_CTX_free>> context(
+    const std::unique_ptr<EVP_PKEY_CTX, base::Free<EVP_PKEY_CTX_free>> context(
         EVP_PKEY_CTX_new_from_name(nullptr, type.c_str(), nullptr));
     const net::BioPtr pem(BIO_new(BIO_s_mem()));
     EVP_PKEY* key = nullptr;

@@ -88,18 +88,18 @@ void free_stack(STACK_OF(X509) * stack) {
 
 TEST(Dialects, Certificates) {
     replay("certificates", [](const Input& in) -> Outcome {
-        const std::unique_ptr<X509_STORE, net::Free<X509_STORE_free>> store(X509_STORE_new());
+        const std::unique_ptr<X509_STORE, base::Free<X509_STORE_free>> store(X509_STORE_new());
         for (const auto& trusted : base::certificates_in(in[0]))
             X509_STORE_add_cert(store.get(), trusted.get());
         // A handshake decodes them without further checks.
-        const std::unique_ptr<STACK_OF(X509), net::Free<free_stack>> sent(sk_X509_new_null());
+        const std::unique_ptr<STACK_OF(X509), base::Free<free_stack>> sent(sk_X509_new_null());
         for (const auto& block : base::pem_blocks(in[1])) {
             const auto* der = reinterpret_cast<const unsigned char*>(block.bytes.data());
             X509* certificate = d2i_X509(nullptr, &der, std::ssize(block.bytes));
             if (certificate == nullptr) return net::tls_error("cannot decode a certificate");
             sk_X509_push(sent.get(), certificate);
         }
-        const std::unique_ptr<X509_STORE_CTX, net::Free<X509_STORE_CTX_free>> context(
+        const std::unique_ptr<X509_STORE_CTX, base::Free<X509_STORE_CTX_free>> context(
             X509_STORE_CTX_new());
         X509_STORE_CTX_init(context.get(), store.get(), sk_X509_value(sent.get(), 0), sent.get());
         if (net::verify_certificate_chain(context.get(),

@@ -6,6 +6,7 @@
 
 #include "base/file.h"
 #include "base/random.h"
+#include "base/x509.h"
 
 namespace tools::wire {
 
@@ -41,7 +42,7 @@ base::Result<Identities> Identities::create(net::ClientTls tls) {
 }
 
 base::Result<net::CertPtr> Identities::issue(const std::string& user, const std::string& group) {
-    const std::unique_ptr<X509_NAME, net::Free<X509_NAME_free>> subject(X509_NAME_new());
+    const std::unique_ptr<X509_NAME, base::Free<X509_NAME_free>> subject(X509_NAME_new());
     const auto add = [&](const char* attribute, const std::string& value) {
         const auto* bytes = reinterpret_cast<const unsigned char*>(value.c_str());
         return value.empty() || X509_NAME_add_entry_by_txt(subject.get(), attribute, MBSTRING_UTF8,
