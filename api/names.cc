@@ -5,6 +5,8 @@
 #include <initializer_list>
 #include <utility>
 
+#include "base/ascii.h"
+
 namespace api {
 namespace {
 
@@ -15,14 +17,11 @@ constexpr std::size_t kMaxPortName = 15;
 bool is_lower(char c) {
     return c >= 'a' && c <= 'z';
 }
-bool is_digit(char c) {
-    return c >= '0' && c <= '9';
-}
 bool is_alnum(char c) {
-    return is_lower(c) || is_digit(c) || (c >= 'A' && c <= 'Z');
+    return is_lower(c) || base::is_digit(c) || (c >= 'A' && c <= 'Z');
 }
 bool is_lower_alnum(char c) {
-    return is_lower(c) || is_digit(c);
+    return is_lower(c) || base::is_digit(c);
 }
 
 // Not empty; `ends` holds for the first and the last character, `inside` for those between.

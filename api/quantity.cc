@@ -30,10 +30,6 @@ struct Parts {
     std::string_view suffix;
 };
 
-bool is_digit(char c) {
-    return c >= '0' && c <= '9';
-}
-
 base::Result<Parts> split(std::string_view s) {
     Parts out;
     if (s.empty()) return base::invalid_argument(std::string(kFormatWrong));
@@ -43,7 +39,7 @@ base::Result<Parts> split(std::string_view s) {
     }
     const auto take_digits = [&] {
         std::size_t n = 0;
-        while (n < s.size() && is_digit(s[n]))
+        while (n < s.size() && base::is_digit(s[n]))
             ++n;
         const auto taken = s.substr(0, n);
         s.remove_prefix(n);
@@ -60,7 +56,7 @@ base::Result<Parts> split(std::string_view s) {
     std::size_t i = s.find_first_not_of("eEinumkKMGTP");
     if (i == std::string_view::npos) return out;
     if (s[i] == '-' || s[i] == '+') ++i;
-    while (i < s.size() && is_digit(s[i]))
+    while (i < s.size() && base::is_digit(s[i]))
         ++i;
     if (i != s.size()) return base::invalid_argument(std::string(kFormatWrong));
     return out;

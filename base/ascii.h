@@ -11,6 +11,17 @@ namespace base {
 
 inline constexpr std::string_view kWhitespace = " \t\r\n\v\f";
 
+constexpr bool is_digit(char c) {
+    return c >= '0' && c <= '9';
+}
+
+// The value of a hexadecimal digit in either case; -1 for any other character.
+constexpr int hex_value(char c) {
+    if (is_digit(c)) return c - '0';
+    if (c >= 'a' && c <= 'f') return c - 'a' + 10;
+    return c >= 'A' && c <= 'F' ? c - 'A' + 10 : -1;
+}
+
 constexpr char to_lower(char c) {
     return c >= 'A' && c <= 'Z' ? static_cast<char>(c - 'A' + 'a') : c;
 }

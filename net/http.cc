@@ -9,17 +9,11 @@
 namespace net {
 namespace {
 
-int hex_digit(char c) {
-    if (c >= '0' && c <= '9') return c - '0';
-    c = base::to_lower(c);
-    return c >= 'a' && c <= 'f' ? c - 'a' + 10 : -1;
-}
-
 // True, and `out` set, when text[at] begins a good %XX.
 bool take_escape(std::string_view text, std::size_t at, char* out) {
     if (at + 2 >= text.size()) return false;
-    const int high = hex_digit(text[at + 1]);
-    const int low = hex_digit(text[at + 2]);
+    const int high = base::hex_value(text[at + 1]);
+    const int low = base::hex_value(text[at + 2]);
     if (high < 0 || low < 0) return false;
     *out = static_cast<char>(high * 16 + low);
     return true;

@@ -9,6 +9,7 @@
 #include "api/codec/json.h"
 #include "api/codec/quote.h"
 #include "api/codec/scan.h"
+#include "base/ascii.h"
 #include "base/utf8.h"
 
 namespace api::codec {
@@ -28,17 +29,6 @@ std::string quoted_char(char c) {
     }
     if (u < 0x80) return std::string("'") + c + "'";
     return fmt::format("'\\u{:04x}'", u);
-}
-
-bool is_digit(char c) {
-    return c >= '0' && c <= '9';
-}
-
-int hex_value(char c) {
-    if (is_digit(c)) return c - '0';
-    if (c >= 'a' && c <= 'f') return c - 'a' + 10;
-    if (c >= 'A' && c <= 'F') return c - 'A' + 10;
-    return -1;
 }
 
 }  // namespace
@@ -157,7 +147,7 @@ Reader::Kind Reader::peek() {
         if (c == '"') return Kind::kString;
         if (c == '{') return Kind::kObject;
         if (c == '[') return Kind::kArray;
-        if (c == '-' || is_digit(c)) return Kind::kNumber;
+        if (c == '-' || base::is_digit(c)) return Kind::kNumber;
         if (c == 't' || c == 'f') return Kind::kBool;
         if (c == 'n') return Kind::kNull;
     }
@@ -189,7 +179,7 @@ bool Reader::take_number(std::string_view* out) {
     const std::size_t start = at_;
     const auto digits = [&] {
         const std::size_t from = at_;
-        while (at_ < text_.size() && is_digit(text_[at_]))
+        while (at_ < text_.size() && base::is_digit(text_[at_]))
             ++at_;
         return at_ > from;
     };
@@ -233,7 +223,7 @@ bool Reader::unescape(std::string_view raw, std::string* out) {
     const auto hex4 = [&](std::size_t from, char32_t* value) {
         *value = 0;
         for (std::size_t i = from; i < from + 4; ++i) {
-            const int digit = i < raw.size() ? hex_value(raw[i]) : -1;
+            const int digit = i < raw.size() ? base::hex_value(raw[i]) : -1;
             if (digit < 0) return false;
             *value = *value * 16 + static_cast<char32_t>(digit);
         }

@@ -26,12 +26,8 @@ Regex regex(std::string_view pattern) {
     return std::move(*out);
 }
 
-bool is_digit(char c) {
-    return c >= '0' && c <= '9';
-}
-
 bool all_digits(std::string_view s) {
-    return !s.empty() && std::all_of(s.begin(), s.end(), is_digit);
+    return !s.empty() && std::all_of(s.begin(), s.end(), base::is_digit);
 }
 
 bool is_uri(std::string_view s) {
@@ -135,7 +131,7 @@ bool is_blank_or_dash(char c) {
 bool is_isbn10(std::string_view text) {
     const std::string s = without(text, is_blank_or_dash);
     if (s.size() != 10 || !all_digits(std::string_view(s).substr(0, 9))) return false;
-    if (!is_digit(s[9]) && s[9] != 'X') return false;
+    if (!base::is_digit(s[9]) && s[9] != 'X') return false;
     int sum = 0;
     for (int i = 0; i < 9; ++i)
         sum += (i + 1) * (s[static_cast<std::size_t>(i)] - '0');
@@ -157,7 +153,7 @@ bool is_credit_card(std::string_view text) {
     static const Regex kIssuers = regex(
         "^(4[0-9]{12}([0-9]{3})?|5[1-5][0-9]{14}|6(011|5[0-9]{2})[0-9]{12}|3[47][0-9]{13}|"
         "3(0[0-5]|[68][0-9])[0-9]{11}|(2131|1800|35[0-9]{3})[0-9]{11})$");
-    const std::string s = without(text, [](char c) { return !is_digit(c); });
+    const std::string s = without(text, [](char c) { return !base::is_digit(c); });
     if (!kIssuers.matches(s)) return false;
     int sum = 0;
     for (std::size_t i = 0; i < s.size(); ++i) {

@@ -4,20 +4,13 @@
 #include <cctype>
 
 #include "api/codec/reader.h"
+#include "base/ascii.h"
 
 namespace api::cel {
 namespace {
 
-bool is_digit(char c) {
-    return c >= '0' && c <= '9';
-}
 bool is_letter(char c) {
     return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || c == '_';
-}
-int hex_digit(char c) {
-    if (is_digit(c)) return c - '0';
-    const char lower = static_cast<char>(c | 0x20);
-    return lower >= 'a' && lower <= 'f' ? lower - 'a' + 10 : -1;
 }
 
 class Lexer {
@@ -60,12 +53,12 @@ class Lexer {
 
     bool take(Token* out) {
         const char c = peek();
-        if (is_digit(c) || (c == '.' && is_digit(peek(1)))) return number(out);
+        if (base::is_digit(c) || (c == '.' && base::is_digit(peek(1)))) return number(out);
         if (const std::size_t prefix = string_prefix(); prefix != std::string_view::npos)
             return string(out, prefix);
         if (is_letter(c)) {
             out->kind = Kind::kName;
-            while (is_letter(peek()) || is_digit(peek()))
+            while (is_letter(peek()) || base::is_digit(peek()))
                 out->text += text_[at_++];
             return true;
         }
@@ -99,17 +92,17 @@ class Lexer {
         const std::size_t begin = at_;
         if (peek() == '0' && peek(1) == 'x') {
             at_ += 2;
-            while (hex_digit(peek()) >= 0)
+            while (base::hex_value(peek()) >= 0)
                 ++at_;
         } else {
             digits();
-            if (peek() == '.' && is_digit(peek(1))) {
+            if (peek() == '.' && base::is_digit(peek(1))) {
                 out->kind = Kind::kDouble;
                 ++at_;
                 digits();
             }
             const std::size_t sign = peek(1) == '+' || peek(1) == '-' ? 1 : 0;
-            if ((peek() == 'e' || peek() == 'E') && is_digit(peek(1 + sign))) {
+            if ((peek() == 'e' || peek() == 'E') && base::is_digit(peek(1 + sign))) {
                 out->kind = Kind::kDouble;
                 at_ += 1 + sign;
                 digits();
@@ -123,7 +116,7 @@ class Lexer {
         return true;
     }
     void digits() {
-        while (is_digit(peek()))
+        while (base::is_digit(peek()))
             ++at_;
     }
 
@@ -182,7 +175,7 @@ class Lexer {
     bool code(Token* out, int length, int base, bool byte) {
         std::uint32_t value = 0;
         for (int i = 0; i < length; ++i) {
-            const int digit = hex_digit(peek());
+            const int digit = base::hex_value(peek());
             if (digit < 0 || digit >= base) return false;
             value = value * static_cast<std::uint32_t>(base) + static_cast<std::uint32_t>(digit);
             ++at_;

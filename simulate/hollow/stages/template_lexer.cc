@@ -6,6 +6,7 @@
 #include <charconv>
 
 #include "api/codec/json.h"
+#include "base/ascii.h"
 
 namespace tools::stages {
 namespace {
@@ -14,9 +15,6 @@ constexpr std::string_view kBlank = " \t\r\n";
 
 bool is_letter(char c) {
     return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || c == '_';
-}
-bool is_digit(char c) {
-    return c >= '0' && c <= '9';
 }
 
 class Lexer {
@@ -93,7 +91,7 @@ class Lexer {
 
     std::string name() {
         const std::size_t begin = at_;
-        while (at_ < text_.size() && (is_letter(text_[at_]) || is_digit(text_[at_])))
+        while (at_ < text_.size() && (is_letter(text_[at_]) || base::is_digit(text_[at_])))
             ++at_;
         return std::string(text_.substr(begin, at_ - begin));
     }
@@ -118,7 +116,8 @@ class Lexer {
             return {};
         }
         if (c == '"' || c == '`') return quoted(c);
-        if (is_digit(c) || (c == '-' && rest.size() > 1 && is_digit(rest[1]))) return number(rest);
+        if (base::is_digit(c) || (c == '-' && rest.size() > 1 && base::is_digit(rest[1])))
+            return number(rest);
         const std::string_view sign = rest.substr(0, rest.starts_with(":=") ? 2 : 1);
         if (sign.size() == 1 && std::string_view("()|,=").find(c) == std::string_view::npos)
             return fault(fmt::format("unexpected \"{}\" in an action", c));
