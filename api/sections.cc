@@ -122,7 +122,7 @@ std::string Sections::join_first(std::size_t count,
         std::string_view fields = sections_[0]->pattern();
         version_at = take_fields(&fields, 1, kVersion - 1).size();
         replaced = take_fields(&fields, kVersion, kVersion).size();
-        wire::append_field(&version, kVersion, std::to_string(*resource_version));
+        base::append_field(&version, kVersion, std::to_string(*resource_version));
     }
     if (body_ > 0) {
         out += static_cast<char>(kMetadataNumber << 3 | 2);

@@ -19,6 +19,12 @@ void append_varint(std::string* out, std::uint64_t v) {
     out->push_back(static_cast<char>(v));
 }
 
+void append_field(std::string* out, int number, std::string_view bytes) {
+    append_varint(out, static_cast<std::uint64_t>(number) << 3 | 2);
+    append_varint(out, bytes.size());
+    out->append(bytes);
+}
+
 bool take_varint(std::string_view* in, std::uint64_t* out) {
     std::uint64_t value = 0;
     for (std::size_t i = 0; i < in->size() && i < 10; ++i) {

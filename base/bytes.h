@@ -44,6 +44,8 @@ void append_varint(std::string* out, std::uint64_t v);
 // Takes a varint off the front of `in`. False, and `in` unchanged, when there is none or it is over
 // 10 bytes.
 bool take_varint(std::string_view* in, std::uint64_t* out);
+// Appends a length-delimited Protobuf field: a string, bytes or a serialized message.
+void append_field(std::string* out, int number, std::string_view bytes);
 
 std::string base64_encode(std::string_view bytes);
 // Standard alphabet with padding; InvalidArgument otherwise.

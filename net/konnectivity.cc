@@ -36,9 +36,9 @@ std::string proto_field(std::uint64_t number, std::uint64_t value) {
 }
 
 std::string proto_field(std::uint64_t number, std::string_view bytes) {
-    std::string out(1, static_cast<char>(number << 3 | 2));
-    base::append_varint(&out, bytes.size());
-    return out.append(bytes);
+    std::string out;
+    base::append_field(&out, static_cast<int>(number), bytes);
+    return out;
 }
 
 struct ProtoField {

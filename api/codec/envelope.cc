@@ -12,15 +12,8 @@ namespace {
 constexpr std::string_view kMagic{"k8s\0", 4};
 constexpr std::size_t kMaxFrame = 64 << 20;
 
-std::size_t varint_size(std::uint64_t v) {
-    std::size_t n = 1;
-    for (; v >= 0x80; v >>= 7)
-        ++n;
-    return n;
-}
-
 std::size_t field_size(std::size_t value) {
-    return 1 + varint_size(value) + value;
+    return 1 + google::protobuf::io::CodedOutputStream::VarintSize64(value) + value;
 }
 
 }  // namespace
@@ -28,9 +21,9 @@ std::size_t field_size(std::size_t value) {
 std::string envelope_front(const TypeMeta& type, std::size_t raw_size) {
     std::string out(kMagic);
     std::string meta;
-    wire::append_field(&meta, 1, type.api_version);
-    wire::append_field(&meta, 2, type.kind);
-    wire::append_field(&out, 1, meta);
+    base::append_field(&meta, 1, type.api_version);
+    base::append_field(&meta, 2, type.kind);
+    base::append_field(&out, 1, meta);
     base::append_varint(&out, 2 << 3 | 2);
     base::append_varint(&out, raw_size);
     return out;
@@ -109,10 +102,10 @@ std::string protobuf_watch_frame(std::string_view type, std::string_view envelop
     std::string out;
     out.reserve(4 + size);
     base::append_be(&out, static_cast<std::uint32_t>(size));
-    wire::append_field(&out, 1, type);
+    base::append_field(&out, 1, type);
     base::append_varint(&out, 2 << 3 | 2);
     base::append_varint(&out, raw);
-    wire::append_field(&out, 1, envelope);
+    base::append_field(&out, 1, envelope);
     return out;
 }
 

@@ -113,12 +113,6 @@ bool take_any_field(std::string_view* in, Field* out) {
     return next_field(in, out);
 }
 
-void append_field(std::string* out, int number, std::string_view bytes) {
-    base::append_varint(out, static_cast<std::uint64_t>(number) << 3 | 2);
-    base::append_varint(out, bytes.size());
-    out->append(bytes);
-}
-
 std::optional<std::string_view> find(std::string_view message, std::span<const int> path) {
     std::optional<std::string_view> out;
     visit_path(message, path, [&](std::string_view bytes) { out = bytes; });

@@ -34,8 +34,6 @@ inline bool take_field(std::string_view* in, Field* out) {
     in->remove_prefix(2 + size);
     return true;
 }
-// Appends a length-delimited field.
-void append_field(std::string* out, int number, std::string_view bytes);
 
 // The content of the singular field at a path of field numbers; nullopt if it is not set.
 std::optional<std::string_view> find(std::string_view message, std::span<const int> path);

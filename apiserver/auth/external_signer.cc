@@ -6,7 +6,6 @@
 
 #include "api/codec/bounded.h"
 #include "api/codec/json.h"
-#include "api/codec/wire.h"
 #include "apiserver/auth/issuer_keys.h"
 #include "apiserver/auth/signer.pb.h"
 #include "apiserver/on_api_loop.h"
@@ -173,7 +172,7 @@ base::Task<void> ExternalSigner::check_header(std::string encoded) {
 base::Task<std::string> ExternalSigner::sign(std::string claims) {
     const std::string payload = base::base64url_encode(claims);
     std::string request;
-    api::wire::append_field(&request, 1, payload);
+    base::append_field(&request, 1, payload);
     const auto send = [&] { return call<signer::Signature>("Sign", std::move(request)); };
     CO_TRY(const auto response, co_await on_api_loop<signer::Signature>(&loop_, send));
     if (const auto valid = co_await check_header(response.header()); !valid)

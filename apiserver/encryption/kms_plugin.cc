@@ -5,7 +5,6 @@
 
 #include <algorithm>
 
-#include "api/codec/wire.h"
 #include "api/names.h"
 #include "apiserver/encryption/aes.h"
 #include "apiserver/encryption/messages.pb.h"
@@ -70,14 +69,14 @@ const char* envelope_error(const EncryptedObject& object) {
 
 std::string dek_source_id(const EncryptedObject& object) {
     std::string id = std::to_string(object.dek_source_type());
-    api::wire::append_field(&id, 1, object.dek_source());
-    api::wire::append_field(&id, 1, object.key_id());
+    base::append_field(&id, 1, object.dek_source());
+    base::append_field(&id, 1, object.key_id());
     std::map<std::string_view, std::string_view> sorted;
     for (const auto& [name, value] : object.annotations())
         sorted.emplace(name, value);
     for (const auto& [name, value] : sorted) {
-        api::wire::append_field(&id, 1, name);
-        api::wire::append_field(&id, 1, value);
+        base::append_field(&id, 1, name);
+        base::append_field(&id, 1, value);
     }
     return id;
 }
@@ -201,8 +200,8 @@ base::Task<std::string> KmsPlugin::encrypt(std::string context, std::string plai
     const auto seed = deks_->seed();
     count_key_use("to_storage", config_.name, seed->key_id);
     std::string value;
-    api::wire::append_field(&value, EncryptedObject::kDataFieldNumber,
-                            derived_gcm_encrypt(seed->plaintext, context, plaintext));
+    base::append_field(&value, EncryptedObject::kDataFieldNumber,
+                       derived_gcm_encrypt(seed->plaintext, context, plaintext));
     value += seed->envelope;
     co_return value;
 }

@@ -8,7 +8,6 @@
 #include "api/codec/json.h"
 #include "api/codec/projection.h"
 #include "api/codec/server_json.h"
-#include "api/codec/wire.h"
 #include "api/codec/yaml.h"
 #include "api/kinds/kind_rules.h"
 #include "api/kinds/table.h"
@@ -20,6 +19,7 @@
 #include "apiserver/http/pretty.h"
 #include "apiserver/request/phase.h"
 #include "apiserver/worker.h"
+#include "base/bytes.h"
 
 namespace apiserver {
 namespace {
@@ -131,10 +131,10 @@ ListFormat protobuf_format(const RequestContext& context, const ListPage& page,
     if (!page.shard.empty()) meta.mutable_shardinfo()->set_selector(page.shard);
     if (page.remaining > 0) meta.set_remainingitemcount(page.remaining);
     std::string begin;
-    api::wire::append_field(&begin, 1, meta.SerializeAsString());
+    base::append_field(&begin, 1, meta.SerializeAsString());
     auto append = [is_partial = !context.accepted.as.empty()](const Cached& item,
                                                               std::string* out) {
-        api::wire::append_field(out, 2, is_partial ? metadata_message_of(item) : item.message());
+        base::append_field(out, 2, is_partial ? metadata_message_of(item) : item.message());
         return base::Status();
     };
     return {.content_type = context.accepted.content_type(),

@@ -2,12 +2,12 @@
 
 #include <fmt/format.h>
 
-#include "api/codec/wire.h"
 #include "api/status.h"
 #include "api/kinds/kind_rules.h"
 #include "api/kinds/selectable.h"
 #include "api/schema/conversion/conversion.h"
 #include "api/schema/custom_resource.h"
+#include "base/bytes.h"
 
 namespace apiserver {
 namespace {
@@ -107,14 +107,14 @@ std::string Selection::signature() const {
         return "";
     // Not with {:?}, which escapes the byte 0xA0 and the character U+00A0 alike.
     std::string out;
-    api::wire::append_field(&out, 1, labels_.to_string());
-    if (!shard_.is_whole()) api::wire::append_field(&out, 6, shard_.text());
+    base::append_field(&out, 1, labels_.to_string());
+    if (!shard_.is_whole()) base::append_field(&out, 6, shard_.text());
     if (defaulted_as_ != nullptr)
-        api::wire::append_field(
+        base::append_field(
             &out, 5, fmt::format("{} {}", fmt::ptr(defaulted_as_), defaulted_as_->generation));
     for (const auto& term : fields_.terms()) {
-        api::wire::append_field(&out, 2, term.field);
-        api::wire::append_field(&out, term.equal ? 3 : 4, term.value);
+        base::append_field(&out, 2, term.field);
+        base::append_field(&out, term.equal ? 3 : 4, term.value);
     }
     return out;
 }

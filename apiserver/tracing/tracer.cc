@@ -6,7 +6,6 @@
 #include <algorithm>
 #include <boost/algorithm/hex.hpp>
 
-#include "api/codec/wire.h"
 #include "api/codec/yaml_file.h"
 #include "apiserver/audit/trail.h"
 #include "apiserver/config/config_file.h"
@@ -148,7 +147,7 @@ class OtlpTracer final : public Tracer {
         add_attribute(batch.mutable_resource(), "service.name")->set_text("apiserver");
         add_attribute(batch.mutable_resource(), "service.instance.id")->set_text(api_server_id());
         std::string request;
-        api::wire::append_field(&request, 1, batch.SerializeAsString());
+        base::append_field(&request, 1, batch.SerializeAsString());
         sending_->is_active = true;
         const auto done = [sending = sending_, &dropped = dropped_,
                            count](const base::Result<std::string>& sent) {

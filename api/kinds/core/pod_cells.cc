@@ -7,6 +7,7 @@
 #include "api/codec/wire.h"
 #include "api/pod.h"
 #include "api/proto/core_v1_pod.pb.h"
+#include "base/bytes.h"
 #include "api/kinds/core/pod_cells.h"
 
 namespace kinds {
@@ -102,20 +103,20 @@ std::string spec_outline(std::string_view spec) {
     for (api::wire::Field field; api::wire::take_field(&spec, &field);) {
         switch (field.number) {
             case core::PodSpec::kContainersFieldNumber:
-                api::wire::append_field(&out, field.number, "");
+                base::append_field(&out, field.number, "");
                 break;
             case core::PodSpec::kInitContainersFieldNumber: {
                 std::string container;
                 for (api::wire::Field part; api::wire::take_field(&field.bytes, &part);)
                     if (part.number == core::Container::kNameFieldNumber ||
                         part.number == core::Container::kRestartPolicyFieldNumber)
-                        api::wire::append_field(&container, part.number, part.bytes);
-                api::wire::append_field(&out, field.number, container);
+                        base::append_field(&container, part.number, part.bytes);
+                base::append_field(&out, field.number, container);
                 break;
             }
             case core::PodSpec::kNodeNameFieldNumber:
             case core::PodSpec::kReadinessGatesFieldNumber:
-                api::wire::append_field(&out, field.number, field.bytes);
+                base::append_field(&out, field.number, field.bytes);
         }
     }
     return out;
@@ -127,9 +128,9 @@ std::string pod_outline(std::string_view pod) {
     std::string out;
     for (api::wire::Field field; api::wire::take_field(&pod, &field);)
         if (field.number == core::Pod::kSpecFieldNumber)
-            api::wire::append_field(&out, field.number, spec_outline(field.bytes));
+            base::append_field(&out, field.number, spec_outline(field.bytes));
         else
-            api::wire::append_field(&out, field.number, field.bytes);
+            base::append_field(&out, field.number, field.bytes);
     return out;
 }
 

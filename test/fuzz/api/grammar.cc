@@ -8,7 +8,7 @@
 
 #include "api/codec/json.h"
 #include "api/codec/quote.h"
-#include "api/codec/wire.h"
+#include "base/bytes.h"
 
 namespace fuzz {
 namespace {
@@ -395,10 +395,9 @@ std::string Grammar::protobuf(const TypeInfo& type) {
         content = protobuf(field.child());
     else
         content = type.form == Form::kRawJson ? value() : text();
-    if (field.map)
-        api::wire::append_field(&content.erase(), 1 + static_cast<int>(below(2)), word());
+    if (field.map) base::append_field(&content.erase(), 1 + static_cast<int>(below(2)), word());
     std::string one;
-    api::wire::append_field(&one, field.field->number(), content);
+    base::append_field(&one, field.field->number(), content);
     std::string out;
     for (std::size_t left = field.repeated ? count() : 1; left > 0 && out.size() < kMaxText; --left)
         out += one;
