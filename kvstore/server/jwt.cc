@@ -3,33 +3,15 @@
 #include <fmt/format.h>
 
 #include <boost/json.hpp>
-#include <charconv>
 #include <map>
 
+#include "base/duration.h"
 #include "base/file.h"
 #include "base/jws.h"
 
 namespace kvstore {
 
 namespace {
-
-// Go's durations, as far as anybody writes them here: 300s, 5m, 1h, 1h30m.
-std::optional<std::int64_t> parse_seconds(std::string_view text) {
-    std::int64_t total = 0;
-    if (text.empty()) return std::nullopt;
-    while (!text.empty()) {
-        std::int64_t n = 0;
-        const auto [at, error] = std::from_chars(text.data(), text.data() + text.size(), n);
-        if (error != std::errc() || n < 0 || n > 1'000'000'000) return std::nullopt;
-        text.remove_prefix(static_cast<std::size_t>(at - text.data()));
-        if (text.empty()) return std::nullopt;
-        const char unit = text.front();
-        if (unit != 's' && unit != 'm' && unit != 'h') return std::nullopt;
-        total += n * (unit == 's' ? 1 : unit == 'm' ? 60 : 3600);
-        text.remove_prefix(1);
-    }
-    return total > 0 ? std::optional(total) : std::nullopt;
-}
 
 base::Result<std::map<std::string, std::string>> parse_options(std::string_view text) {
     std::map<std::string, std::string> out;
@@ -63,11 +45,10 @@ base::Result<std::shared_ptr<const Jwt>> Jwt::open(std::string_view text) {
     TRY(auto options, parse_options(text));
     std::int64_t ttl_seconds = 300;
     if (options.count("ttl") != 0) {
-        const auto ttl = parse_seconds(options["ttl"]);
-        if (!ttl)
-            return base::invalid_argument(
-                fmt::format("jwt: ttl={} is not a duration such as 5m", options["ttl"]));
-        ttl_seconds = *ttl;
+        ttl_seconds = base::parse_go_duration(options["ttl"]).value_or(0) / 1'000'000'000;
+        if (ttl_seconds < 1)
+            return base::invalid_argument(fmt::format(
+                "jwt: ttl={} is not a duration of at least 1s, such as 5m", options["ttl"]));
     }
     std::string private_pem, public_pem;
     if (!options["priv-key"].empty()) {

@@ -136,6 +136,21 @@ TEST_F(JwtTest, EveryMethodSignsAndVerifies) {
     }
 }
 
+TEST_F(JwtTest, TheTtlIsAGoDurationOfAtLeastOneSecond) {
+    const std::string good = keys("ed", "EdDSA", EVP_PKEY_Q_keygen(nullptr, nullptr, "ED25519"));
+    const auto jwt = Jwt::open(good + ",ttl=1.5h");
+    ASSERT_TRUE(jwt) << jwt.error().message;
+    const auto token = (*jwt)->sign("ann", 7, 1000);
+    ASSERT_TRUE(token) << token.error().message;
+    const auto claims = (*jwt)->verify(*token, 1001);
+    ASSERT_TRUE(claims);
+    EXPECT_EQ(claims->expires, 1000 + 5400);
+
+    const auto too_short = Jwt::open(good + ",ttl=500ms");
+    ASSERT_FALSE(too_short);
+    EXPECT_NE(too_short.error().message.find("ttl=500ms"), std::string::npos);
+}
+
 TEST_F(JwtTest, WhatIsWrongWithTheOptionsIsNamed) {
     const std::string good =
         keys("es", "ES256", EVP_PKEY_Q_keygen(nullptr, nullptr, "EC", "P-256"));
