@@ -2,9 +2,11 @@
 
 #include <fmt/format.h>
 
+#include <boost/locale/utf.hpp>
 #include <charconv>
 #include <cmath>
 #include <cstdlib>
+#include <iterator>
 
 #include "api/codec/json.h"
 #include "api/codec/quote.h"
@@ -46,22 +48,7 @@ std::string too_large(std::string_view number) {
 }
 
 void append_utf8(std::string* out, char32_t c) {
-    const auto put = [&](char32_t byte) { out->push_back(static_cast<char>(byte)); };
-    if (c < 0x80) {
-        put(c);
-    } else if (c < 0x800) {
-        put(0xC0 | (c >> 6));
-        put(0x80 | (c & 0x3F));
-    } else if (c < 0x10000) {
-        put(0xE0 | (c >> 12));
-        put(0x80 | ((c >> 6) & 0x3F));
-        put(0x80 | (c & 0x3F));
-    } else {
-        put(0xF0 | (c >> 18));
-        put(0x80 | ((c >> 12) & 0x3F));
-        put(0x80 | ((c >> 6) & 0x3F));
-        put(0x80 | (c & 0x3F));
-    }
+    boost::locale::utf::utf_traits<char>::encode(c, std::back_inserter(*out));
 }
 
 void append_json_string(std::string* out, std::string_view text) {
