@@ -133,12 +133,14 @@ google::protobuf::Message* new_message(std::string_view full_name) {
     return prototype == nullptr ? nullptr : prototype->New();
 }
 
-std::string message_name_of(std::string_view api_version, std::string_view kind) {
+ApiVersionParts split_api_version(std::string_view api_version) {
     const auto slash = api_version.find('/');
-    const auto group =
-        slash == std::string_view::npos ? std::string_view() : api_version.substr(0, slash);
-    const auto version =
-        slash == std::string_view::npos ? api_version : api_version.substr(slash + 1);
+    if (slash == std::string_view::npos) return {"", api_version};
+    return {api_version.substr(0, slash), api_version.substr(slash + 1)};
+}
+
+std::string message_name_of(std::string_view api_version, std::string_view kind) {
+    const auto [group, version] = split_api_version(api_version);
     std::string package = "k8s.io.api.";
     if (group.empty())
         package += "core";

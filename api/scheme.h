@@ -76,6 +76,14 @@ struct ResourceInfo {
     std::string storage_key(std::string_view namespace_name, std::string_view name) const;
 };
 
+struct ApiVersionParts {
+    std::string_view group;  // "" is the legacy core group
+    std::string_view version;
+};
+// Splits "apps/v1" or "v1" at the first slash, and validates nothing. The parts are views into
+// `api_version`.
+ApiVersionParts split_api_version(std::string_view api_version);
+
 // In the order of discovery documents.
 const std::vector<ResourceInfo>& all_resources();
 // Null when there is none.

@@ -214,9 +214,7 @@ Error invalid(const TypeMeta& type, std::string_view name,
     // One body may have more faults than anybody reads.
     constexpr std::size_t kMost = 200;
     const std::span<const FieldError> errors(all_errors.data(), std::min(all_errors.size(), kMost));
-    const auto slash = type.api_version.find('/');
-    const std::string group =
-        slash == std::string::npos ? std::string() : type.api_version.substr(0, slash);
+    const std::string group(split_api_version(type.api_version).group);
     std::vector<std::string> texts;
     for (const auto& e : errors) {
         std::string text = e.to_string();

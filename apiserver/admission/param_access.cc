@@ -4,6 +4,7 @@
 #include <fmt/format.h>
 
 #include "api/proto/admissionregistration_v1.pb.h"
+#include "api/scheme.h"
 #include "api/status.h"
 #include "api/util.h"
 #include "apiserver/admission/plugin.h"
@@ -20,8 +21,7 @@ namespace policies = api::admissionregistration;
 bool may_read(const Admitting& write, const policies::ParamKind* kind, AccessRequest request) {
     request.api_group = request.resource = "*";
     if (kind != nullptr) {
-        const auto slash = kind->apiversion().find('/');
-        request.api_group = slash == std::string::npos ? "" : kind->apiversion().substr(0, slash);
+        request.api_group = api::split_api_version(kind->apiversion()).group;
         if (const auto* resource = find_param_resource(write.registry, *kind))
             request.resource = resource->plural;
     }

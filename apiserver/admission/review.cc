@@ -7,6 +7,7 @@
 #include "api/codec/bounded.h"
 #include "api/codec/json.h"
 #include "api/proto/admission_v1.pb.h"
+#include "api/schema/openapi/schema.h"
 #include "api/status.h"
 #include "apiserver/admission/changed.h"
 #include "api/kinds/kind_rules.h"
@@ -26,11 +27,7 @@ json::object resource_of(const api::ResourceInfo& resource) {
 
 json::object kind_of(const api::ResourceInfo& resource, const std::string& subresource) {
     const api::TypeMeta type = written_type(resource, subresource);
-    const auto slash = type.api_version.find('/');
-    const bool grouped = slash != std::string::npos;
-    return {{"group", grouped ? type.api_version.substr(0, slash) : ""},
-            {"version", grouped ? type.api_version.substr(slash + 1) : type.api_version},
-            {"kind", type.kind}};
+    return api::openapi::gvk(type.api_version, type.kind);
 }
 
 json::value object_of(const api::ObjectPtr& object, const api::ResourceInfo& shown,

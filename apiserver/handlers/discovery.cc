@@ -9,6 +9,7 @@
 #include "api/codec/server_json.h"
 #include "api/codec/yaml.h"
 #include "api/release.h"
+#include "api/schema/openapi/schema.h"
 #include "api/status.h"
 #include "apiserver/proxy/local_api_services.h"
 #include "apiserver/discovery/shared_openapi.h"
@@ -160,18 +161,9 @@ json::object group_object(const GroupVersions& all, std::string_view group) {
             {"preferredVersion", std::move(preferred)}};
 }
 
-json::object response_kind(std::string_view api_version, std::string_view kind) {
-    const auto slash = api_version.find('/');
-    const auto group =
-        slash == std::string_view::npos ? std::string_view() : api_version.substr(0, slash);
-    const auto version =
-        slash == std::string_view::npos ? api_version : api_version.substr(slash + 1);
-    return {{"group", text(group)}, {"version", text(version)}, {"kind", text(kind)}};
-}
-
 json::object aggregated_resource(const api::ResourceInfo& r) {
     json::object out{{"resource", text(r.plural)},
-                     {"responseKind", response_kind(r.api_version(), r.kind)},
+                     {"responseKind", api::openapi::gvk(r.api_version(), r.kind)},
                      {"scope", r.namespaced ? "Namespaced" : "Cluster"},
                      {"singularResource", text(r.singular)},
                      {"verbs", verbs_of(r)}};
@@ -179,13 +171,13 @@ json::object aggregated_resource(const api::ResourceInfo& r) {
     if (!r.categories.empty()) out["categories"] = strings(r.categories);
     json::array subresources;
     for (const auto& s : r.subresources)
-        subresources.push_back(
-            json::object{{"subresource", text(s.name)},
-                         {"responseKind",
-                          response_kind(s.group_version.empty() ? std::string_view(r.api_version())
-                                                                : s.group_version,
-                                        s.kind)},
-                         {"verbs", strings(s.verbs)}});
+        subresources.push_back(json::object{
+            {"subresource", text(s.name)},
+            {"responseKind",
+             api::openapi::gvk(
+                 s.group_version.empty() ? std::string_view(r.api_version()) : s.group_version,
+                 s.kind)},
+            {"verbs", strings(s.verbs)}});
     if (!subresources.empty()) out["subresources"] = std::move(subresources);
     return out;
 }

@@ -6,6 +6,7 @@
 #include "api/proto/core_v1_config.pb.h"
 #include "api/proto/core_v1_node.pb.h"
 #include "api/proto/core_v1_pod.pb.h"
+#include "api/scheme.h"
 #include "api/status.h"
 #include "api/util.h"
 #include "apiserver/admission/admission.h"
@@ -81,12 +82,9 @@ base::Status bind_token(Registry& registry, const TokenRequest* request, api::To
     const auto* resource = ref.apiversion() == "v1" ? api::find_kind("v1", ref.kind()) : nullptr;
     if (resource == nullptr ||
         (ref.kind() != "Pod" && ref.kind() != "Secret" && ref.kind() != "Node")) {
-        const auto slash = ref.apiversion().find('/');
-        const bool grouped = slash != std::string::npos;
+        const auto [group, version] = api::split_api_version(ref.apiversion());
         return api::bad_request(fmt::format(
-            "cannot bind token to object of type {}/{}, Kind={}{}",
-            grouped ? ref.apiversion().substr(0, slash) : "",
-            grouped ? ref.apiversion().substr(slash + 1) : ref.apiversion(), ref.kind(),
+            "cannot bind token to object of type {}/{}, Kind={}{}", group, version, ref.kind(),
             ref.kind().ends_with("WebhookConfiguration")
                 ? " (feature gate APIServerWebhookAuthenticationToken is disabled)"
                 : ""));

@@ -6,6 +6,7 @@
 
 #include "api/client/object_cache.h"
 #include "api/release.h"
+#include "api/scheme.h"
 #include "api/status.h"
 #include "base/planted_cluster.h"
 #include "controllers/custom_resources.h"
@@ -42,9 +43,8 @@ bool is_reliable(const api::Informer& informer) {
 }  // namespace
 
 std::string group_kind(const api::meta::OwnerReference& reference) {
-    const auto slash = reference.apiversion().find('/');
-    return reference.apiversion().substr(0, slash == std::string::npos ? 0 : slash) + "/" +
-           reference.kind();
+    return fmt::format("{}/{}", api::split_api_version(reference.apiversion()).group,
+                       reference.kind());
 }
 
 std::string group_kind(const api::ResourceInfo& resource) {

@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include "api/scheme.h"
 #include "api/status.h"
 #include "controllers/custom_resources.h"
 
@@ -21,8 +22,7 @@ base::Result<const api::ResourceInfo*> ScaleTargets::find(const std::string& api
                                                           const std::string& kind) const {
     if (std::count(api_version.begin(), api_version.end(), '/') > 1)
         return base::invalid_argument("unexpected GroupVersion string: " + api_version);
-    const auto slash = api_version.find('/');
-    const std::string group = slash == api_version.npos ? "" : api_version.substr(0, slash);
+    const std::string_view group = api::split_api_version(api_version).group;
     const api::ResourceInfo* out = nullptr;
     const auto look = [&](const api::ResourceInfo& resource) {
         if (resource.kind != kind || resource.group != group) return;

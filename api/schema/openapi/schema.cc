@@ -13,6 +13,7 @@
 #include "api/proto/options.pb.h"
 #include "api/schema/custom_resource.h"
 #include "api/schema/openapi/annotate.h"
+#include "api/scheme.h"
 
 namespace api::openapi {
 
@@ -152,11 +153,8 @@ std::string schema_name(const Descriptor* d) {
 }
 
 json::object gvk(std::string_view api_version, std::string_view kind) {
-    const auto slash = api_version.find('/');
-    const bool core = slash == std::string_view::npos;
-    return {{"group", text(core ? std::string_view() : api_version.substr(0, slash))},
-            {"version", text(core ? api_version : api_version.substr(slash + 1))},
-            {"kind", text(kind)}};
+    const auto [group, version] = api::split_api_version(api_version);
+    return {{"group", text(group)}, {"version", text(version)}, {"kind", text(kind)}};
 }
 
 json::object Schemas::reference_to(std::string_view name) const {
