@@ -40,6 +40,14 @@ constexpr std::string_view trim(std::string_view text, std::string_view characte
     return text.substr(begin, text.find_last_not_of(characters) + 1 - begin);
 }
 
+// Returns what precedes the first `separator`, and removes both from `text`. Without a separator it
+// returns all of `text`, which becomes empty.
+constexpr std::string_view take_until(std::string_view* text, char separator) {
+    const std::string_view part = text->substr(0, text->find(separator));
+    text->remove_prefix(part.size() < text->size() ? part.size() + 1 : part.size());
+    return part;
+}
+
 // The integer that all of `text` spells, in digits of `radix` without a prefix such as 0x. Nothing
 // for an empty text, blanks, a '+', other trailing text, or a value that T cannot hold. Only a
 // signed T accepts a '-'.

@@ -155,12 +155,9 @@ Response Response::of(int status, std::string body, std::string_view content_typ
 }
 
 bool list_has_token(std::string_view list, std::string_view token) {
-    while (!list.empty()) {
-        const auto comma = list.find(',');
-        if (equals_ignoring_case(base::trim(list.substr(0, comma), " \t"), token)) return true;
-        if (comma == std::string_view::npos) break;
-        list.remove_prefix(comma + 1);
-    }
+    while (!list.empty())
+        if (equals_ignoring_case(base::trim(base::take_until(&list, ','), " \t"), token))
+            return true;
     return false;
 }
 

@@ -43,11 +43,8 @@ std::set<std::string_view> end_to_end_names(const net::Headers& headers) {
     for (const auto name : kOfConnection)
         out.erase(name);
     for (auto options : headers.all("connection"))
-        while (!options.empty()) {
-            const auto option = options.substr(0, options.find(','));
-            out.erase(base::to_lower(base::trim(option, " \t")));
-            options.remove_prefix(std::min(option.size() + 1, options.size()));
-        }
+        while (!options.empty())
+            out.erase(base::to_lower(base::trim(base::take_until(&options, ','), " \t")));
     return out;
 }
 

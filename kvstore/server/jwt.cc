@@ -5,6 +5,7 @@
 #include <boost/json.hpp>
 #include <map>
 
+#include "base/ascii.h"
 #include "base/duration.h"
 #include "base/file.h"
 #include "base/jws.h"
@@ -16,9 +17,7 @@ namespace {
 base::Result<std::map<std::string, std::string>> parse_options(std::string_view text) {
     std::map<std::string, std::string> out;
     while (!text.empty()) {
-        const auto end = std::min(text.find(','), text.size());
-        const auto part = text.substr(0, end);
-        text.remove_prefix(std::min(end + 1, text.size()));
+        const auto part = base::take_until(&text, ',');
         const auto equals = part.find('=');
         const std::string name(part.substr(0, equals));
         if (equals == part.npos ||

@@ -8,6 +8,7 @@
 #include <cmath>
 
 #include "api/release.h"
+#include "base/ascii.h"
 #include "base/bytes.h"
 
 namespace api {
@@ -15,13 +16,6 @@ namespace {
 
 // The field numbers are those of io.prometheus.client, in its metrics.proto.
 using ProtoFields = google::protobuf::UnknownFieldSet;
-
-// Takes the text up to `separator`, and that character, off `text`.
-std::string_view take_until(char separator, std::string_view* text) {
-    const std::string_view out = text->substr(0, text->find(separator));
-    text->remove_prefix(std::min(out.size() + 1, text->size()));
-    return out;
-}
 
 double sample_value(std::string_view text) {
     double out = 0;
@@ -32,7 +26,7 @@ double sample_value(std::string_view text) {
 bool prefers_protobuf(std::string_view accept) {
     bool is_protobuf = false;
     for (double best = 0; !accept.empty();) {
-        std::string range(take_until(',', &accept));
+        std::string range(base::take_until(&accept, ','));
         std::erase(range, ' ');
         const bool matches = range.starts_with("application/vnd.google.protobuf;") &&
                              base::contains(range, "io.prometheus.client.MetricFamily") &&
@@ -66,11 +60,11 @@ void add_message(int number, const ProtoFields& message, ProtoFields* out) {
 
 // `series` is as name{a="b",c="d"}.
 void add_label_pairs(std::string_view series, ProtoFields* metric) {
-    for (take_until('{', &series); !series.empty(); take_until(',', &series)) {
+    for (base::take_until(&series, '{'); !series.empty(); base::take_until(&series, ',')) {
         ProtoFields pair;
-        add_text(1, std::string(take_until('=', &series)), &pair);
+        add_text(1, std::string(base::take_until(&series, '=')), &pair);
         std::string value;
-        for (take_until('"', &series); series.size() > 1 && series[0] != '"';) {
+        for (base::take_until(&series, '"'); series.size() > 1 && series[0] != '"';) {
             const std::size_t size = series[0] == '\\' ? 2 : 1;
             value += series.starts_with("\\n") ? '\n' : series[size - 1];
             series.remove_prefix(size);
@@ -88,8 +82,8 @@ std::uint64_t add_native_buckets(std::string_view list, ProtoFields* histogram) 
     add_double(6, std::exp2(std::ldexp(kZeroBucket, -kSchema)), histogram);
     std::uint64_t total = 0;
     for (std::int64_t next = 0, previous = 0; !list.empty();) {
-        const auto index = std::llround(sample_value(take_until(' ', &list)));
-        const auto count = std::llround(sample_value(take_until(' ', &list)));
+        const auto index = std::llround(sample_value(base::take_until(&list, ' ')));
+        const auto count = std::llround(sample_value(base::take_until(&list, ' ')));
         total += count;
         if (index == kZeroBucket) {
             histogram->AddVarint(7, count);
@@ -107,7 +101,7 @@ std::uint64_t add_native_buckets(std::string_view list, ProtoFields* histogram) 
 
 // Takes a line off `page`, and returns its series and its value.
 std::pair<std::string_view, double> take_sample(std::string_view* page) {
-    const std::string_view line = take_until('\n', page);
+    const std::string_view line = base::take_until(page, '\n');
     const auto space = line.rfind(' ');
     return {line.substr(0, space), sample_value(line.substr(space + 1))};
 }
@@ -128,8 +122,8 @@ void take_histogram(std::string_view* page, ProtoFields* metric) {
     const auto [series, count] = take_sample(page);
     std::uint64_t total = std::llround(count);
     if (constexpr std::string_view kNative = "# NATIVE"; page->starts_with(kNative)) {
-        std::string_view list = take_until('\n', page).substr(kNative.size());
-        take_until(' ', &list);
+        std::string_view list = base::take_until(page, '\n').substr(kNative.size());
+        base::take_until(&list, ' ');
         total = add_native_buckets(list, &histogram);
     }
     histogram.AddVarint(1, total);
@@ -139,10 +133,10 @@ void take_histogram(std::string_view* page, ProtoFields* metric) {
 
 std::string take_family(std::string_view* page) {
     ProtoFields family;
-    std::string_view help = take_until('\n', page).substr(std::string_view("# HELP ").size());
-    add_text(1, std::string(take_until(' ', &help)), &family);
+    std::string_view help = base::take_until(page, '\n').substr(std::string_view("# HELP ").size());
+    add_text(1, std::string(base::take_until(&help, ' ')), &family);
     add_text(2, std::string(help), &family);
-    const std::string_view type = take_until('\n', page);
+    const std::string_view type = base::take_until(page, '\n');
     const bool is_histogram = type.ends_with(" histogram");
     const bool is_gauge = type.ends_with(" gauge");
     family.AddVarint(3, is_histogram ? 4 : static_cast<int>(is_gauge));

@@ -171,11 +171,8 @@ void check_annotated_sources(const Service& service, const Place& at) {
     if (it == all.end()) return;
     if (service.spec().type() != "LoadBalancer") at.forbidden(kOnlyBalanced);
     std::string_view left = base::trim(it->second);
-    while (!left.empty()) {
-        const auto comma = std::min(left.find(','), left.size());
-        at.obeys(base::trim(left.substr(0, comma)), bad_legacy_cidr);
-        left.remove_prefix(std::min(comma + 1, left.size()));
-    }
+    while (!left.empty())
+        at.obeys(base::trim(base::take_until(&left, ',')), bad_legacy_cidr);
 }
 
 void check_balancer(const Service& service, const Place& root) {

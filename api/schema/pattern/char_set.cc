@@ -17,12 +17,6 @@ namespace {
 
 #include "api/schema/unicode_table.inc"
 
-std::string_view take_until(std::string_view* text, char separator) {
-    const std::string_view part = text->substr(0, text->find(separator));
-    text->remove_prefix(std::min(part.size() + 1, text->size()));
-    return part;
-}
-
 // Reads "41-5a aa".
 CharSet pairs_in(std::string_view text) {
     const auto number = [](std::string_view digits) {
@@ -32,8 +26,8 @@ CharSet pairs_in(std::string_view text) {
     };
     CharSet out;
     while (!text.empty()) {
-        std::string_view pair = take_until(&text, ' ');
-        const char32_t first = number(take_until(&pair, '-'));
+        std::string_view pair = base::take_until(&text, ' ');
+        const char32_t first = number(base::take_until(&pair, '-'));
         out.emplace_back(first, pair.empty() ? first : number(pair));
     }
     return out;
@@ -54,12 +48,12 @@ const UnicodeTables& unicode_tables() {
     static const UnicodeTables kTables = [] {
         UnicodeTables out;
         for (std::string_view rest = kUnicodeTable; !rest.empty();) {
-            std::string_view line = take_until(&rest, '\n');
+            std::string_view line = base::take_until(&rest, '\n');
             if (line.starts_with('#')) continue;
-            std::string_view names = take_until(&line, '\t');
+            std::string_view names = base::take_until(&line, '\t');
             if (names.empty()) out.next_case = pairs_in(line);
             while (!names.empty())
-                out.classes[plain_name(take_until(&names, ' '))] = line;
+                out.classes[plain_name(base::take_until(&names, ' '))] = line;
         }
         return out;
     }();
