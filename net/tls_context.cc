@@ -3,6 +3,7 @@
 #include "base/ascii.h"
 #include "net/tls_session.h"
 
+#include <fmt/chrono.h>
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 #include <openssl/err.h>
@@ -52,11 +53,7 @@ base::Result<std::vector<CertPtr>> own_chain(const PemSource& source, const std:
 }
 
 std::string day_of(std::int64_t seconds) {
-    const std::time_t time = seconds;
-    std::tm parts{};
-    gmtime_r(&time, &parts);
-    char text[32];
-    return std::string(text, std::strftime(text, sizeof text, "%Y-%m-%d %H:%M UTC", &parts));
+    return fmt::format("{:%Y-%m-%d %H:%M} UTC", fmt::gmtime(std::time_t{seconds}));
 }
 
 // The SHA-256 of each certificate, in order. `sent` may be null. Empty if OpenSSL fails.
