@@ -30,19 +30,31 @@ bool covers_address(const std::string& local, const std::string& host) {
     return local.find_first_not_of('0') == local.find(':') || local.find(words + ":") != local.npos;
 }
 
-// As the links in /proc/PID/fd name them. See proc_net(5).
-std::set<std::string> sockets_listening_on(std::uint16_t port, const std::string& host) {
+struct ListeningSocket {
+    bool is_tcp = false;
+    long port = 0;
+    std::string inode;
+};
+
+// Those that listen at `host`, as holders_of_port() defines it. See proc_net(5).
+std::vector<ListeningSocket> listening_sockets(const std::string& host) {
     constexpr std::size_t kLocal = 1, kState = 3, kInode = 9;
-    std::set<std::string> out;
+    std::vector<ListeningSocket> out;
     for (const std::string name : {"tcp", "tcp6", "udp", "udp6"}) {
+        const bool is_tcp = name.starts_with("tcp");
         std::ifstream table("/proc/net/" + name);
-        for (std::string line; std::getline(table, line);) {
+        std::string line;
+        std::getline(table, line);  // the header
+        while (std::getline(table, line)) {
             std::istringstream words(line);
             const std::vector<std::string> fields(std::istream_iterator<std::string>(words), {});
-            if (fields.size() > kInode && fields[kLocal].ends_with(fmt::format(":{:04X}", port)) &&
-                covers_address(fields[kLocal], host) &&
-                fields[kState] == (name.starts_with("tcp") ? "0A" : "07"))
-                out.insert("socket:[" + fields[kInode] + "]");
+            if (fields.size() <= kInode) continue;
+            // The kernel lists TCP's listeners first, and a host may have very many connections.
+            if (is_tcp && fields[kState] != "0A") break;
+            const std::string& local = fields[kLocal];
+            if ((is_tcp || fields[kState] == "07") && covers_address(local, host))
+                out.push_back({is_tcp, std::strtol(&local[local.find(':') + 1], nullptr, 16),
+                               fields[kInode]});
         }
     }
     return out;
@@ -64,7 +76,9 @@ std::string PortHolder::text() const {
 }
 
 std::vector<PortHolder> holders_of_port(std::uint16_t port, const std::string& host) {
-    const std::set<std::string> sockets = sockets_listening_on(port, host);
+    std::set<std::string> sockets;  // as the links in /proc/PID/fd name them
+    for (const ListeningSocket& one : listening_sockets(host))
+        if (one.port == port) sockets.insert("socket:[" + one.inode + "]");
     std::vector<PortHolder> out;
     if (sockets.empty()) return out;
     const auto is_wanted = [&](const std::filesystem::path& descriptor) {
@@ -76,6 +90,13 @@ std::vector<PortHolder> holders_of_port(std::uint16_t port, const std::string& h
             pid > 0 && std::ranges::any_of(entries_of(process / "fd"), is_wanted))
             out.push_back({pid, word_after(process / "status", "Name:")});
     return out;
+}
+
+std::string listening_ports(const std::string& address) {
+    std::set<std::string> out;
+    for (const ListeningSocket& one : listening_sockets(address))
+        out.insert(fmt::format("{}/{}", one.is_tcp ? "TCP" : "UDP", one.port));
+    return fmt::to_string(fmt::join(out, " "));
 }
 
 std::string with_port_holders(std::string error) {

@@ -19,6 +19,10 @@ struct PortHolder {
 // that address or at all addresses.
 std::vector<PortHolder> holders_of_port(std::uint16_t port, const std::string& host);
 
+// The TCP and UDP ports on which programs listen at `address` or at all addresses, as for the
+// annotation api::kHostPorts. A LoadBalancer Service must not take them from this host.
+std::string listening_ports(const std::string& address);
+
 // If `error` says that an address is in use, it gets the names of those who use that port.
 std::string with_port_holders(std::string error);
 

@@ -33,9 +33,4 @@ base::Status probe_dns(const ClusterProfile& cluster);
 // Whether one of the host's resolvers responds. One with an IPv6 address is taken to.
 base::Status probe_resolvers(const std::string& resolv_conf);
 
-// The ports that a LoadBalancer Service must not take from this host. Blocking; any thread.
-// The TCP and UDP ports on which programs listen at `address` or at all addresses, as for the
-// annotation api::kHostPorts.
-std::string listening_ports(const std::string& address);
-
 }  // namespace tools

@@ -8,7 +8,6 @@ sources += files(
   'filter_watch.cc',
   'host_facts.cc',
   'host_network.cc',
-  'host_ports.cc',
   'node_credentials.cc',
   'pod_addresses.cc',
   'pod_probe.cc',

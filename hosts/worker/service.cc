@@ -12,6 +12,7 @@
 #include "hosts/system/described_json.h"
 #include "hosts/system/log_evidence.h"
 #include "hosts/system/own_address.h"
+#include "hosts/system/process_probes.h"
 #include "hosts/system/progress.h"
 #include "hosts/system/remove_tree.h"
 #include "hosts/worker/balancer.h"
