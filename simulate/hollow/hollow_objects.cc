@@ -4,6 +4,7 @@
 
 #include <algorithm>
 
+#include "api/conditions.h"
 #include "api/hollow.h"
 #include "api/object.h"
 #include "api/release.h"
@@ -20,23 +21,12 @@ api::resource::Quantity quantity(const char* text) {
     return out;
 }
 
-template <class Conditions>
-auto* condition(Conditions* all, const char* type) {
-    const auto it =
-        std::find_if(all->begin(), all->end(), [&](const auto& c) { return c.type() == type; });
-    auto* out = it == all->end() ? all->Add() : &*it;
-    out->set_type(type);
-    return out;
-}
-
 void set_node_condition(Node* node, const char* type, const char* status, const char* reason,
                         const char* message, WallTime now) {
-    auto* c = condition(node->mutable_status()->mutable_conditions(), type);
-    if (c->status() != status) *c->mutable_lasttransitiontime() = api::to_time(now);
-    *c->mutable_lastheartbeattime() = api::to_time(now);
-    c->set_status(status);
-    c->set_reason(reason);
-    c->set_message(message);
+    auto* all = node->mutable_status()->mutable_conditions();
+    api::set_condition(all, type, status, reason, message, now);
+    for (auto& condition : *all)
+        if (condition.type() == type) *condition.mutable_lastheartbeattime() = api::to_time(now);
 }
 
 }  // namespace

@@ -21,17 +21,6 @@ void report_mounts(api::core::Pod* pod) {
     }
 }
 
-void set_unready(api::core::PodStatus* status, WallTime now) {
-    std::string names;
-    for (auto& container : *status->mutable_containerstatuses()) {
-        container.set_ready(false);
-        names += (names.empty() ? "" : " ") + container.name();
-    }
-    for (const char* type : {"Ready", "ContainersReady"})
-        api::set_condition(status->mutable_conditions(), type, "False", "ContainersNotReady",
-                           "containers with unready status: [" + names + "]", now);
-}
-
 void set_creating(api::core::PodStatus* status, WallTime now) {
     status->set_phase("Pending");
     status->clear_podip();
@@ -60,7 +49,7 @@ std::string advance(api::core::Pod* pod, PodStage stage, const PodAddresses& add
     } else {
         set_running(pod, addresses.pod, addresses.host, now);
         report_mounts(pod);
-        if (stage != PodStage::kReady) set_unready(pod->mutable_status(), now);
+        if (stage != PodStage::kReady) tools::set_unready(pod, now);
         if (stage == PodStage::kCreating) set_creating(pod->mutable_status(), now);
     }
     return status_patch(before, pod->status(), pod->metadata().uid());
