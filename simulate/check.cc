@@ -4,6 +4,7 @@
 
 #include <algorithm>
 
+#include "api/codec/json.h"
 #include "simulate/fewest_cures.h"
 #include "simulate/forks.h"
 #include "simulate/model/autoscaling.h"
@@ -64,8 +65,8 @@ json::array merged_caveats(const json::array& runs) {
     for (const auto& run : runs)
         for (const auto& row : rows_of(run, "leftOut")) {
             const bool is_note = !row.as_object().contains("decisive");
-            auto& all =
-                rows.try_emplace({is_note, text_at(row, "/why")}, row.as_object()).first->second;
+            auto& all = rows.try_emplace({is_note, api::string_at(row, "/why")}, row.as_object())
+                            .first->second;
             for (auto& [field, list] : all) {
                 if (!list.is_array()) continue;
                 // Boost.JSON's value_to() for a set does not compile after Boost.Range's headers.
@@ -85,7 +86,7 @@ json::array merged_caveats(const json::array& runs) {
 std::string answer_for(const Round& round, bool has_baseline) {
     const json::array& runs = round.runs;
     for (const auto& row : runs[0].at("expectations").as_array())
-        if (text_at(row, "/lacks") == "running workload")
+        if (api::string_at(row, "/lacks") == "running workload")
             return "The input has no running workload.";
     constexpr const char* kFates[] = {"went down", "had too few pods",
                                       "blocked a drain or stayed degraded", "may be affected"};
@@ -352,7 +353,7 @@ class Check {
         if (trials.empty()) return base::invalid_argument("the cluster has no ready node");
         const auto run_one = [&](std::size_t i) -> base::Result<json::object> {
             TRY(Scenario scenario,
-                read_scenario(Field::of(trials[i], text_at(trials[i], "/name"))));
+                read_scenario(Field::of(trials[i], api::string_at(trials[i], "/name"))));
             scenario.is_trial = true;
             simulation_.caveats().merge(coverage.caveats());
             TRY(auto run, simulation_.run(scenario, [](double, const std::string&) {}));

@@ -133,8 +133,9 @@ base::Result<Verdict> run_and_report(const Command& command) {
     replace_progress_line("");
     TRY_VOID(report);
     json::array& runs = report->at("runs").as_array();
-    const Verdict verdict =
-        is_check ? verdict_named(text_at(report->at("check"), "/verdict")) : worst_verdict(runs);
+    const Verdict verdict = is_check
+                                ? verdict_named(api::string_at(report->at("check"), "/verdict"))
+                                : worst_verdict(runs);
     runs.insert(runs.begin(), baseline.begin(), baseline.end());
     const std::string text = command.output == "json" ? json_report(*report)
                              : command.output == "markdown"

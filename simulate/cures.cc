@@ -161,7 +161,7 @@ class WorkloadCures {
     Cure for_its_manager(Cure cure) const {
         auto objects = std::vector{find_workload(id_, objects_), api::ObjectPtr(pod_)};
         for (const auto& step : cure.steps) {
-            const std::string kind = text_at(step, "/patch/kind");
+            const std::string kind = api::string_at(step, "/patch/kind");
             if (kind == "PodDisruptionBudget") objects.push_back(pdbs_[0]);
             if (kind == "HorizontalPodAutoscaler") objects.push_back(hpa_of(id_, objects_));
         }
@@ -386,10 +386,10 @@ json::array Cure::commands() const {
         if (verb != "patch" && verb != "scale") continue;
         const auto patch = verb == "patch" ? fields.at("with")
                                            : nested({"spec", "replicas"}, fields.at("replicas"));
-        out.emplace_back(
-            fmt::format("kubectl -n {} patch {} -p {}", shell_quoted(text_at(fields, "/namespace")),
-                        shell_quoted(text_at(fields, "/kind") + "/" + text_at(fields, "/name")),
-                        shell_quoted(api::json_text(patch))));
+        out.emplace_back(fmt::format(
+            "kubectl -n {} patch {} -p {}", shell_quoted(api::string_at(fields, "/namespace")),
+            shell_quoted(api::string_at(fields, "/kind") + "/" + api::string_at(fields, "/name")),
+            shell_quoted(api::json_text(patch))));
     }
     return out;
 }

@@ -24,11 +24,13 @@ bool stays_behind(const InputObject& object, const std::set<std::string>& contro
         R"(PriorityLevelConfiguration|CertificateSigningRequest|\w+WebhookConfiguration) .*|)"
         R"(Service default/kubernetes|PriorityClass system-.*|)"
         R"(ConfigMap .*/(kube-root-ca\.crt|extension-apiserver-authentication))");
-    const auto has = [&](const char* pointer) { return !text_at(object.value, pointer).empty(); };
+    const auto has = [&](const char* pointer) {
+        return !api::string_at(object.value, pointer).empty();
+    };
     const bool is_replica = RE2::FullMatch(object.kind(), "Pod|ReplicaSet|ControllerRevision|Job");
     return RE2::FullMatch(object.kind() + " " + object.key(), kOwn) ||
-           (is_replica &&
-            controllers.contains(text_at(object.value, "/metadata/ownerReferences/0/uid"))) ||
+           (is_replica && controllers.contains(
+                              api::string_at(object.value, "/metadata/ownerReferences/0/uid"))) ||
            has("/metadata/deletionTimestamp") ||
            has("/metadata/labels/kubernetes.io~1bootstrapping") ||
            has("/metadata/annotations/kubernetes.io~1config.mirror");
@@ -46,7 +48,7 @@ void make_manifest(InputObject* object) {
     erase("/metadata", {"uid", "ownerReferences", "creationTimestamp", "generation", "selfLink"});
     if (object->kind() == "PersistentVolume") erase("/spec/claimRef", {"uid", "resourceVersion"});
     erase("/metadata/annotations", {"pv.kubernetes.io/bind-completed"});
-    if (object->kind() == "Service" && text_at(object->value, "/spec/clusterIP") != "None")
+    if (object->kind() == "Service" && api::string_at(object->value, "/spec/clusterIP") != "None")
         erase("/spec", {"clusterIP", "clusterIPs", "ipFamilies", "ipFamilyPolicy"});
     if (auto* spec = object->value.as_object().if_contains("spec");
         object->kind() == "Job" && spec && spec->is_object())
@@ -59,7 +61,8 @@ class Fixture {
         std::set<std::string> controllers;
         for (const InputObject& object : input.objects) {
             present_.insert(object.kind() + " " + object.key());
-            if (api::find_kind(text_at(object.value, "/apiVersion"), object.kind()) != nullptr)
+            if (api::find_kind(api::string_at(object.value, "/apiVersion"), object.kind()) !=
+                nullptr)
                 controllers.insert(object.uid());
         }
         controllers.erase("");
@@ -69,7 +72,7 @@ class Fixture {
         });
         for (InputObject& object : input.objects) {
             const bool is_dumped = !object.uid().empty();
-            if (object.kind() == "Node" && text_at(object.value, "/apiVersion") == "v1") {
+            if (object.kind() == "Node" && api::string_at(object.value, "/apiVersion") == "v1") {
                 Node node;
                 auto added = is_dumped ? api::from_value(object.value, &node)
                                        : read_strictly(object.value, &node);
@@ -78,12 +81,12 @@ class Fixture {
             }
             if (is_dumped && (object.kind() == "Node" || stays_behind(object, controllers)))
                 continue;
-            const std::string home = text_at(object.value, "/metadata/namespace");
+            const std::string home = api::string_at(object.value, "/metadata/namespace");
             imply("Namespace", "", home);
             if (is_dumped) {
                 for (const std::string pod : {"/spec", "/spec/template/spec"})
                     imply("ServiceAccount", home,
-                          text_at(object.value, pod + "/serviceAccountName"));
+                          api::string_at(object.value, pod + "/serviceAccountName"));
                 make_manifest(&object);
             }
             objects_.push_back({{"origin", printable(object.origin)},
@@ -94,7 +97,7 @@ class Fixture {
         for (const auto& row : input.caveats.report([](auto&&...) { return false; }))
             if (const auto& names = rows_of(row, "names"); !names.empty())
                 warnings_.emplace_back(printable(fmt::format(
-                    "{}: {}{}", text_at(row, "/why"), text_at(names[0], ""),
+                    "{}: {}{}", api::string_at(row, "/why"), api::string_at(names[0], ""),
                     names.size() > 1 ? fmt::format(" and {} more", names.size() - 1) : "")));
         return {};
     }

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "api/codec/json.h"
 #include "api/kinds/kind.h"
 #include "api/kinds/kind_rules.h"
 #include "api/proto/core_v1_config.pb.h"
@@ -82,7 +83,7 @@ base::Task<void> write_manifest(World* world, apiserver::ApplyRequest request) {
 }
 
 base::Task<void> load_object(World* world, InputObject object) {
-    const std::string version = text_at(object.value, "/apiVersion");
+    const std::string version = api::string_at(object.value, "/apiVersion");
     const auto* resource = find_stored_kind(world, version, object.kind());
     if (CustomWorkload::of(object))
         world->caveats().doubt(Doubt::kCustomWorkloads, object.kind() + " " + object.key(),
@@ -137,7 +138,8 @@ base::Task<void> load_objects(World* world, Input input, bool skips_invalid) {
         const auto loaded = co_await load_object(world, *object);
         if (loaded) continue;
         const std::string kind = object->kind();
-        const auto* resource = find_stored_kind(world, text_at(object->value, "/apiVersion"), kind);
+        const auto* resource =
+            find_stored_kind(world, api::string_at(object->value, "/apiVersion"), kind);
         if (resource == nullptr) resource = find_stored_kind(world, "", kind);
         if (!skips_invalid || resource == nullptr || affects_pods(*resource))
             co_return loaded.error().with_context(object->origin);

@@ -73,6 +73,11 @@ const boost::json::value* find_member(const boost::json::value& object, std::str
 std::string string_member(const boost::json::value& object, std::string_view name);
 std::string string_member(const boost::json::object& object, std::string_view name);
 
+// The value at a JSON pointer, or null. It lives as long as `root`.
+const boost::json::value& value_at(const boost::json::value& root, std::string_view pointer);
+// The string at a JSON pointer, or "".
+std::string string_at(const boost::json::value& root, std::string_view pointer);
+
 // Kind and apiVersion of a JSON object without reading the rest of it into a message.
 base::Result<TypeMeta> peek_type(std::string_view text);
 

@@ -144,4 +144,16 @@ std::string string_member(const json::object& object, std::string_view name) {
     return value != nullptr && value->is_string() ? std::string(value->get_string()) : "";
 }
 
+const json::value& value_at(const json::value& root, std::string_view pointer) {
+    static const json::value null;
+    boost::system::error_code ec;
+    const json::value* found = root.find_pointer(pointer, ec);
+    return found != nullptr ? *found : null;
+}
+
+std::string string_at(const json::value& root, std::string_view pointer) {
+    const json::value& found = value_at(root, pointer);
+    return found.is_string() ? std::string(found.get_string()) : "";
+}
+
 }  // namespace api

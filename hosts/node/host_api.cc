@@ -34,13 +34,6 @@ base::Error rejection_in(const net::Response& response) {
     return api::from_status(std::move(status));
 }
 
-const json::value& value_at(const json::value& root, std::string_view pointer) {
-    static const json::value null;
-    boost::system::error_code ec;
-    const json::value* found = root.find_pointer(pointer, ec);
-    return found != nullptr ? *found : null;
-}
-
 double number_at(const json::value& root, std::string_view pointer) {
     const json::value& found = value_at(root, pointer);
     return found.is_number() ? found.to_number<double>() : 0;
@@ -49,11 +42,6 @@ double number_at(const json::value& root, std::string_view pointer) {
 json::object object_at(const json::value& root, std::string_view pointer) {
     const json::value& found = value_at(root, pointer);
     return found.is_object() ? found.get_object() : json::object();
-}
-
-std::string string_at(const json::value& root, std::string_view pointer) {
-    const json::value& found = value_at(root, pointer);
-    return found.is_string() ? std::string(found.get_string()) : "";
 }
 
 json::array array_at(const json::value& root, std::string_view pointer) {

@@ -4,6 +4,7 @@
 #include <boost/json/value.hpp>
 #include <string>
 
+#include "api/codec/json.h"
 #include "hosts/node/master_host.h"
 
 namespace tools {
@@ -29,14 +30,12 @@ base::Result<boost::json::value> call_api(const MasterHost& host, const std::str
                                           const std::string& path,
                                           const boost::json::value& body = nullptr);
 
-// The value at a JSON pointer, or null. It lives as long as `root`.
-const boost::json::value& value_at(const boost::json::value& root, std::string_view pointer);
+using api::string_at;
+using api::value_at;
 // The number at a JSON pointer, or 0.
 double number_at(const boost::json::value& root, std::string_view pointer);
 // The object at a JSON pointer, or an empty one.
 boost::json::object object_at(const boost::json::value& root, std::string_view pointer);
-// The string at a JSON pointer, or "".
-std::string string_at(const boost::json::value& root, std::string_view pointer);
 // The array at a JSON pointer, or an empty one.
 boost::json::array array_at(const boost::json::value& root, std::string_view pointer);
 

@@ -5,6 +5,7 @@
 #include <filesystem>
 
 #include "api/codec/envelope.h"
+#include "api/codec/json.h"
 #include "api/schema/conversion/conversion.h"
 #include "apiserver/encryption/stored_object.h"
 #include "base/ascii.h"
@@ -44,9 +45,9 @@ const api::ResourceInfo* find_built_in(const api::TypeMeta& type) {
 json::value stored_as_json(std::string_view key, std::string_view bytes, Caveats* caveats) {
     const auto envelope = api::decode_envelope(bytes);
     json::value value = envelope ? json::value() : api::parse_json(bytes).value_or(nullptr);
-    const auto type = envelope
-                          ? envelope->type
-                          : api::TypeMeta{text_at(value, "/apiVersion"), text_at(value, "/kind")};
+    const auto type = envelope ? envelope->type
+                               : api::TypeMeta{api::string_at(value, "/apiVersion"),
+                                               api::string_at(value, "/kind")};
     if (const auto* stored = find_built_in(type); stored != nullptr && stored->has_own_message()) {
         if (const auto object = apiserver::decode_stored(*stored, bytes);
             object && api::canonicalize(object.get()))
@@ -77,7 +78,7 @@ base::Status read_snapshot(const std::string& path, Input* input) {
         } else if (apiserver::is_encrypted(bytes)) {
             note_unreadable(key, &input->caveats);
         } else if (auto object = stored_as_json(key, bytes, &input->caveats);
-                   !text_at(object, "/metadata/uid").empty()) {
+                   !api::string_at(object, "/metadata/uid").empty()) {
             TRY_VOID(input->add(std::move(object), path));
         }
     }
@@ -116,16 +117,16 @@ void add_missing_type(const std::string& file, json::value* document) {
     std::string version;
     std::string plural;
     const bool has_link =
-        RE2::FullMatch(text_at(*document, "/metadata/selfLink"), kLink, &version, &plural);
+        RE2::FullMatch(api::string_at(*document, "/metadata/selfLink"), kLink, &version, &plural);
     const auto* resource = resource_in_path(has_link ? plural : file);
     if (!list->contains("items")) {
         if (!has_link || resource == nullptr) return;
         (*list)["kind"] = resource->kind;
         (*list)["apiVersion"] = version;
-    } else if (resource != nullptr && !text_at(*document, "/items/0/metadata/uid").empty()) {
+    } else if (resource != nullptr && !api::string_at(*document, "/items/0/metadata/uid").empty()) {
         (*list)["kind"] = std::string(resource->kind) + "List";
         (*list)["apiVersion"] = has_link ? version : resource->api_version();
-    } else if (has_link || !text_at(*document, "/items/0/metadata/name").empty()) {
+    } else if (has_link || !api::string_at(*document, "/items/0/metadata/name").empty()) {
         (*list)["kind"] = "List";
     }
 }
@@ -134,13 +135,13 @@ void add_missing_type(const std::string& file, json::value* document) {
 bool holds_objects(const json::value& document) {
     const auto* fields = document.if_object();
     if (fields == nullptr) return false;
-    const std::string kind = text_at(document, "/kind");
+    const std::string kind = api::string_at(document, "/kind");
     if (kind == "List" && !fields->contains("apiVersion"))
-        return !text_at(document, "/items/0/kind").empty();
+        return !api::string_at(document, "/items/0/kind").empty();
     if (kind.ends_with("List")) return fields->contains("items");
-    return api::find_kind(text_at(document, "/apiVersion"), kind) != nullptr ||
-           ((!text_at(document, "/metadata/name").empty() ||
-             !text_at(document, "/metadata/generateName").empty()) &&
+    return api::find_kind(api::string_at(document, "/apiVersion"), kind) != nullptr ||
+           ((!api::string_at(document, "/metadata/name").empty() ||
+             !api::string_at(document, "/metadata/generateName").empty()) &&
             (!kind.empty() || fields->contains("apiVersion")));
 }
 
@@ -169,7 +170,7 @@ base::Status read_text(const std::string& file, std::string text, bool is_member
     std::string collected = file;
     const bool lists_errors = RE2::Replace(&collected, R"(-errors\.json$)", "");
     const auto is_data = [](const json::value& v) {
-        return (v.is_structured() || v.is_null()) && text_at(v, "/kind") != "Status";
+        return (v.is_structured() || v.is_null()) && api::string_at(v, "/kind") != "Status";
     };
     const bool is_unusable = !documents || is_error || std::ranges::none_of(*documents, is_data);
     if (const auto* resource = resource_in_path(collected);
@@ -180,7 +181,7 @@ base::Status read_text(const std::string& file, std::string text, bool is_member
         json::value& document = (*documents)[i];
         const auto origin =
             documents->size() == 1 ? file : fmt::format("{}: document {}", file, i + 1);
-        if (!text_at(document, "/Items/0/selfLink").empty())
+        if (!api::string_at(document, "/Items/0/selfLink").empty())
             return base::invalid_argument(
                 origin + ": has an obsolete format; dump the cluster with a current kubectl");
         add_missing_type(file, &document);
@@ -265,7 +266,7 @@ base::Status read_path(const std::string& path, Input* input) {
         const InputObject& object = input->objects[i];
         const std::string name = object.kind() + " " + object.key();
         if (!object.uid().empty() || object.name().empty() ||
-            manifests.emplace(text_at(object.value, "/apiVersion"), name).second)
+            manifests.emplace(api::string_at(object.value, "/apiVersion"), name).second)
             continue;
         input->caveats.note("Of several manifests for one object, only the last is used", name);
         input->objects.erase(input->objects.begin() + static_cast<std::ptrdiff_t>(i));

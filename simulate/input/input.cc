@@ -5,6 +5,7 @@
 
 #include <algorithm>
 
+#include "api/codec/json.h"
 #include "api/codec/scalars.h"
 #include "api/object.h"
 
@@ -36,7 +37,7 @@ bool screen(InputObject* object, Caveats* caveats) {
     if (kind.ends_with("WebhookConfiguration"))
         note("Admission webhooks are not called, and allow all unless their Service is down");
     if (kind == "Pod" && object->uid().empty() &&
-        !text_at(object->value, "/metadata/annotations/helm.sh~1hook").empty())
+        !api::string_at(object->value, "/metadata/annotations/helm.sh~1hook").empty())
         return note("The pods of Helm hooks and tests are not loaded"), false;
     // Redaction may leave these as numbers or lists.
     boost::system::error_code ec;
@@ -44,7 +45,7 @@ bool screen(InputObject* object, Caveats* caveats) {
         for (const char* key : {"machineID", "systemUUID", "bootID"})
             info->get_object().erase(key);
     if (kind == "APIService") {
-        if (!text_at(object->value, "/spec/service/name").empty())
+        if (!api::string_at(object->value, "/spec/service/name").empty())
             note("Aggregated API servers are not called");
         return false;
     }
@@ -53,7 +54,7 @@ bool screen(InputObject* object, Caveats* caveats) {
         note("The finalizers of these nodes are removed");
     if (kind == "CustomResourceDefinition") {
         note("The operators of these CRDs do not run");
-        if (text_at(object->value, "/spec/conversion/strategy") == "Webhook") {
+        if (api::string_at(object->value, "/spec/conversion/strategy") == "Webhook") {
             note("Conversion webhooks are not called");
             object->value.at("spec").as_object().erase("conversion");
         }
@@ -69,7 +70,7 @@ void upgrade_version(InputObject* object) {
         {"batch/v1beta1 CronJob", "batch/v1"},
         {"autoscaling/v2beta2 HorizontalPodAutoscaler", "autoscaling/v2"},
         {"policy/v1beta1 PodDisruptionBudget", "policy/v1"}};
-    const std::string type = text_at(object->value, "/apiVersion") + " " + object->kind();
+    const std::string type = api::string_at(object->value, "/apiVersion") + " " + object->kind();
     for (const auto& [old, successor] : kSuccessors)
         if (RE2::FullMatch(type, old)) object->value.at("apiVersion") = successor;
     // There, an empty selector matches no pod.
@@ -81,19 +82,13 @@ void upgrade_version(InputObject* object) {
 
 }  // namespace
 
-std::string text_at(const json::value& value, std::string_view pointer) {
-    boost::system::error_code ec;
-    const auto* found = value.find_pointer(pointer, ec);
-    return found != nullptr && found->is_string() ? std::string(found->get_string()) : "";
-}
-
 std::string InputObject::key() const {
-    return api::key_of(text_at(value, "/metadata/namespace"),
-                       name().empty() ? text_at(value, "/metadata/generateName") : name());
+    return api::key_of(api::string_at(value, "/metadata/namespace"),
+                       name().empty() ? api::string_at(value, "/metadata/generateName") : name());
 }
 
 std::string InputObject::home() const {
-    const std::string stated = text_at(value, "/metadata/namespace");
+    const std::string stated = api::string_at(value, "/metadata/namespace");
     return stated.empty() ? "default" : stated;
 }
 
@@ -102,7 +97,7 @@ std::string InputObject::id() const {
 }
 
 bool InputObject::is_custom() const {
-    const std::string version = text_at(value, "/apiVersion");
+    const std::string version = api::string_at(value, "/apiVersion");
     const std::string group = version.substr(0, version.find('/'));
     return group.find('.') != std::string::npos &&
            std::ranges::count(api::all_resources(), group, &api::ResourceInfo::group) == 0;
@@ -113,7 +108,7 @@ void InputObject::drop_owners_except(const std::set<std::string>& uids) {
     auto* owners = field != nullptr ? field->if_array() : nullptr;
     if (owners == nullptr) return;
     const auto is_missing = [&](const auto& owner) {
-        return !uids.contains(text_at(owner, "/uid"));
+        return !uids.contains(api::string_at(owner, "/uid"));
     };
     owners->erase(std::remove_if(owners->begin(), owners->end(), is_missing), owners->end());
 }
@@ -121,7 +116,7 @@ void InputObject::drop_owners_except(const std::set<std::string>& uids) {
 base::Status Input::add(json::value value, const std::string& origin) {
     InputObject object{std::move(value), origin};
     const std::string kind = object.kind();
-    const std::string version = text_at(object.value, "/apiVersion");
+    const std::string version = api::string_at(object.value, "/apiVersion");
     auto* items =
         kind.ends_with("List") ? object.value.get_object().if_contains("items") : &object.value;
     if (kind.ends_with("List")) ++lists[kind];
@@ -143,14 +138,14 @@ base::Status Input::add(json::value value, const std::string& origin) {
         return {};
     }
     const bool gets_name =
-        object.uid().empty() && !text_at(object.value, "/metadata/generateName").empty();
+        object.uid().empty() && !api::string_at(object.value, "/metadata/generateName").empty();
     if (kind.empty() || version.empty() || (object.name().empty() && !gets_name))
         return base::invalid_argument(origin +
                                       ": an object needs apiVersion, kind and metadata.name");
     ++seen;
     if (!object.uid().empty()) upgrade_version(&object);
     if ((!keeps_manifests || !object.uid().empty()) &&
-        api::find_kind(text_at(object.value, "/apiVersion"), kind) != nullptr) {
+        api::find_kind(api::string_at(object.value, "/apiVersion"), kind) != nullptr) {
         if (!object.uid().empty()) note_activity(object.value, this);
         if (!screen(&object, &caveats)) return {};
     }

@@ -9,6 +9,7 @@
 #include <string>
 #include <vector>
 
+#include "api/codec/json.h"
 #include "base/result.h"
 #include "simulate/caveats.h"
 
@@ -23,18 +24,15 @@ inline constexpr const char* kCrdMissing =
 inline constexpr const char* kInvalidOmitted =
     "Invalid objects that do not affect pods are not loaded";
 
-// The string at a JSON pointer; "" if there is none.
-std::string text_at(const json::value& value, std::string_view pointer);
-
 // It has an apiVersion, a kind, and a name or a generateName.
 struct InputObject {
     json::value value;
     std::string origin;  // for errors
 
-    std::string kind() const { return text_at(value, "/kind"); }
-    std::string uid() const { return text_at(value, "/metadata/uid"); }
+    std::string kind() const { return api::string_at(value, "/kind"); }
+    std::string uid() const { return api::string_at(value, "/metadata/uid"); }
     // "" until the API server has generated one.
-    std::string name() const { return text_at(value, "/metadata/name"); }
+    std::string name() const { return api::string_at(value, "/metadata/name"); }
     // "namespace/name", or "name". A generateName stands in for a missing name.
     std::string key() const;
     // Of a namespaced object: "default" if it states none.

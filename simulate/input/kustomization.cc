@@ -4,6 +4,7 @@
 
 #include <algorithm>
 
+#include "api/codec/json.h"
 #include "api/codec/yaml_file.h"
 #include "base/file.h"
 #include "base/program.h"
@@ -25,7 +26,7 @@ std::vector<fs::path> listed_files(const json::value& kustomization, const fs::p
         if (key != "resources" || !field.is_array()) return {};
         for (const auto& item : field.get_array())
             if (std::error_code ec;
-                !fs::is_regular_file(out.emplace_back(directory / text_at(item, "")), ec))
+                !fs::is_regular_file(out.emplace_back(directory / api::string_at(item, "")), ec))
                 return {};
     }
     return out;

@@ -3,6 +3,7 @@
 #include "api/client/http_client.h"
 #include "api/client/kubeconfig.h"
 #include "api/client/query.h"
+#include "api/codec/json.h"
 #include "api/status.h"
 #include "base/blocking.h"
 #include "base/counted.h"
@@ -83,7 +84,7 @@ base::Task<void> list_all(std::shared_ptr<api::Client> client, std::string prefi
                                          fmt::format("{} (HTTP {})", listed.resource, code));
                 break;
             }
-            next = text_at(*page, "/metadata/continue");
+            next = api::string_at(*page, "/metadata/continue");
             CO_TRY_VOID(input->add(std::move(*page), listed.resource));
             if (next.empty()) break;
         }

@@ -23,8 +23,9 @@ std::optional<std::size_t> karpenter_maximum(const json::value& pool,
     double more = 5000;
     for (const auto& limit :
          limits && limits->is_object() ? limits->get_object() : json::object()) {
-        const auto most = api::Quantity::parse(
-            limit.value().is_string() ? text_at(limit.value(), "") : api::json_text(limit.value()));
+        const auto most =
+            api::Quantity::parse(limit.value().is_string() ? api::string_at(limit.value(), "")
+                                                           : api::json_text(limit.value()));
         if (!most) return std::nullopt;
         const auto amount_of = [&](const NodePtr& node) {
             const auto& capacity = node->status().capacity();
@@ -90,7 +91,8 @@ Autoscaling Autoscaling::of(const Dump& dump) {
             for (const InputObject& object : dump.rest.objects) {
                 if (object.kind() != "NodePool" || object.key() != label) continue;
                 pool.max = karpenter_maximum(object.value, nodes);
-                if (!text_at(object.value, "/spec/template/spec/terminationGracePeriod").empty())
+                if (!api::string_at(object.value, "/spec/template/spec/terminationGracePeriod")
+                         .empty())
                     out.protecting.erase(name);
             }
         } else {

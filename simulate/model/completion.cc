@@ -1,5 +1,6 @@
 #include <algorithm>
 
+#include "api/codec/json.h"
 #include "api/kinds/kind.h"
 #include "api/proto/node_v1.pb.h"
 #include "api/proto/scheduling_v1.pb.h"
@@ -204,10 +205,11 @@ class Completion {
             uids.insert(api::meta_of(*object).uid());
         std::set<std::string> served;
         for (const InputObject& object : dump_.rest.objects)
-            served.insert(text_at(object.value, "/spec/names/kind"));
+            served.insert(api::string_at(object.value, "/spec/names/kind"));
         for (const InputObject& object : dump_.rest.objects)
             if (served.contains(object.kind()) ||
-                api::find_kind(text_at(object.value, "/apiVersion"), object.kind()) != nullptr)
+                api::find_kind(api::string_at(object.value, "/apiVersion"), object.kind()) !=
+                    nullptr)
                 uids.insert(object.uid());
         for (const PodPtr& pod : dump_.objects.all<Pod>())
             if (const auto* owner = manager_of(*pod);

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 
+#include "api/codec/json.h"
 #include "api/object.h"
 
 namespace simulate {
@@ -28,8 +29,8 @@ bool describes_pods(const json::value& value) {
 
 std::string scale_target_of(const InputObject& object) {
     for (const std::string field : {"scaleTargetRef", "targetRef", "workloadRef"}) {
-        const std::string name = text_at(object.value, "/spec/" + field + "/name");
-        std::string kind = text_at(object.value, "/spec/" + field + "/kind");
+        const std::string name = api::string_at(object.value, "/spec/" + field + "/name");
+        std::string kind = api::string_at(object.value, "/spec/" + field + "/kind");
         // KEDA's default.
         if (kind.empty() && field == "scaleTargetRef") kind = "Deployment";
         if (!name.empty() && (kind == "Deployment" || kind == "StatefulSet"))

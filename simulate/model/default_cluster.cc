@@ -29,9 +29,8 @@ constexpr std::int64_t kMemoryBytes = std::int64_t{256} << 30;
 constexpr std::int64_t kPods = 110;
 
 std::int64_t integer_at(const json::value& value, std::string_view pointer) {
-    boost::system::error_code ec;
-    const auto* found = value.find_pointer(pointer, ec);
-    return found != nullptr && found->is_int64() ? found->get_int64() : 0;
+    const json::value& found = api::value_at(value, pointer);
+    return found.is_int64() ? found.get_int64() : 0;
 }
 
 // Calls `visit(key, value)` for each field at any depth.
@@ -51,7 +50,8 @@ void each_field(const json::value& value, const Visit& visit) {
 template <class Visit>
 void each_field_of_workloads(const Input& input, const Visit& visit) {
     for (const InputObject& object : input.objects)
-        if (const auto* kind = api::find_kind(text_at(object.value, "/apiVersion"), object.kind());
+        if (const auto* kind =
+                api::find_kind(api::string_at(object.value, "/apiVersion"), object.kind());
             kind != nullptr && (is_modeled(*kind) || kind->kind == "CronJob"))
             each_field(object.value, visit);
 }
@@ -62,12 +62,12 @@ std::vector<std::string> zones_for(const Input& input) {
     each_field_of_workloads(input, [&](const std::string& key, const json::value& value) {
         if (key == "nodeSelector")
             each_field(value, [&](const std::string& label, const json::value& zone) {
-                if (is_zone_label(label)) out.insert(text_at(zone, ""));
+                if (is_zone_label(label)) out.insert(api::string_at(zone, ""));
             });
         if (!value.is_array()) return;
         for (const auto& rule : value.get_array())
-            for (int i = 0; is_zone_label(text_at(rule, "/key")); ++i) {
-                const std::string zone = text_at(rule, fmt::format("/values/{}", i));
+            for (int i = 0; is_zone_label(api::string_at(rule, "/key")); ++i) {
+                const std::string zone = api::string_at(rule, fmt::format("/values/{}", i));
                 if (zone.empty()) break;
                 out.insert(zone);
             }
@@ -228,7 +228,8 @@ base::Status add_default_storage_class(Input* input) {
     constexpr const char* kPointer =
         "/metadata/annotations/storageclass.kubernetes.io~1is-default-class";
     for (const InputObject& object : input->objects)
-        if (object.kind() == "StorageClass" && text_at(object.value, kPointer) == "true") return {};
+        if (object.kind() == "StorageClass" && api::string_at(object.value, kPointer) == "true")
+            return {};
     json::value storage = class_of_kind("StorageClass", "default.coxswain.io");
     storage.at("metadata").as_object()["annotations"] =
         json::object{{"storageclass.kubernetes.io/is-default-class", "true"}};
@@ -264,8 +265,8 @@ base::Status add_missing_classes(Input* input) {
         {"runtimeClassName", "RuntimeClass"}};
     std::set<std::pair<std::string, std::string>> missing;
     each_field_of_workloads(*input, [&](const std::string& key, const json::value& value) {
-        if (kKinds.contains(key) && !text_at(value, "").empty())
-            missing.emplace(kKinds.at(key), text_at(value, ""));
+        if (kKinds.contains(key) && !api::string_at(value, "").empty())
+            missing.emplace(kKinds.at(key), api::string_at(value, ""));
     });
     for (const InputObject& object : input->objects)
         missing.erase({object.kind(), object.name()});
@@ -280,7 +281,7 @@ base::Status add_missing_classes(Input* input) {
 void scale_to_minimum(Input* input) {
     std::map<std::string, std::int64_t> minimums;
     for (const InputObject& object : input->objects)
-        if (!text_at(object.value, "/spec/scaleTargetRef/name").empty())
+        if (!api::string_at(object.value, "/spec/scaleTargetRef/name").empty())
             minimums[scale_target_of(object)] =
                 std::max({integer_at(object.value, "/spec/minReplicas"),
                           integer_at(object.value, "/spec/minReplicaCount"), std::int64_t{1}});

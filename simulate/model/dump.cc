@@ -58,11 +58,12 @@ void separate_uids(std::vector<InputObject>* objects, Caveats* caveats) {
     for (InputObject& object : *objects) {
         auto* owners = object.metadata().if_contains("ownerReferences");
         if (owners == nullptr || !owners->is_array()) continue;
-        const std::string home = text_at(object.value, "/metadata/namespace");
+        const std::string home = api::string_at(object.value, "/metadata/namespace");
         for (auto& owner : owners->get_array()) {
-            const auto id =
-                text_at(owner, "/kind") + " " + api::key_of(home, text_at(owner, "/name"));
-            if (const auto it = renewed.find({text_at(owner, "/uid"), id}); it != renewed.end())
+            const auto id = api::string_at(owner, "/kind") + " " +
+                            api::key_of(home, api::string_at(owner, "/name"));
+            if (const auto it = renewed.find({api::string_at(owner, "/uid"), id});
+                it != renewed.end())
                 owner.at("uid") = it->second;
         }
     }
@@ -74,7 +75,7 @@ void generate_names(std::vector<InputObject>* objects) {
     std::map<std::string, int> counts;
     for (InputObject& object : *objects) {
         if (!object.name().empty()) continue;
-        const auto prefix = text_at(object.value, "/metadata/generateName");
+        const auto prefix = api::string_at(object.value, "/metadata/generateName");
         const auto name = fmt::format("{}{:05}", prefix.substr(0, kLongestPrefix),
                                       counts[object.id() + prefix.substr(0, kLongestPrefix)]++);
         object.metadata()["name"] = name;
@@ -115,7 +116,8 @@ base::Result<Dump> Dump::decode(Input input) {
     generate_names(&all);
     for (InputObject& object : all) {
         if (object.uid().empty()) note_manifest(object, &out);
-        const auto* resource = api::find_kind(text_at(object.value, "/apiVersion"), object.kind());
+        const auto* resource =
+            api::find_kind(api::string_at(object.value, "/apiVersion"), object.kind());
         if (object.uid().empty() || resource == nullptr || !is_modeled(*resource)) {
             out.rest.objects.push_back(std::move(object));
             continue;

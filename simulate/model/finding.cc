@@ -145,9 +145,9 @@ base::Result<Baseline> Baseline::read(const std::string& file) {
     try {
         for (const auto& run : report.at("runs").as_array())
             for (const Finding& finding : findings_in(run.at("causes"))) {
-                const bool is_worst = text_at(run, "/scenario/placement") == "worst";
+                const bool is_worst = api::string_at(run, "/scenario/placement") == "worst";
                 out.findings.emplace(finding.workload,
-                                     Entry{finding, is_worst ? text_at(run, "/name") : ""});
+                                     Entry{finding, is_worst ? api::string_at(run, "/name") : ""});
                 // A drain has already taken it down, so a slow start would be no worse.
                 if (finding.cause == Cause::kOneReplica || finding.cause == Cause::kNoPdb)
                     out.doubts.emplace(Doubt::kTiming, finding.workload);

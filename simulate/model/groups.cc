@@ -26,8 +26,8 @@ void add_backends(const json::value& value, const std::string& home, bool is_ref
         for (const auto& item : *items)
             add_backends(item, home, is_reference, out);
     if (!value.is_object()) return;
-    if (const std::string other = text_at(value, "/namespace"); is_reference)
-        out->insert(api::key_of(other.empty() ? home : other, text_at(value, "/name")));
+    if (const std::string other = api::string_at(value, "/namespace"); is_reference)
+        out->insert(api::key_of(other.empty() ? home : other, api::string_at(value, "/name")));
     for (const auto& [key, field] : value.get_object())
         add_backends(field, home, key == "service" || key == "to" || key == "backendRefs", out);
 }

@@ -111,7 +111,8 @@ ApplyAction read_apply(const Field& field, Step* step) {
         const auto read = is_path ? read_path(item.path(), &out.input)
                                   : out.input.add(item.value(), "inline object");
         if (!read) item.fail(read.error().message);
-        step->title += " " + (is_path ? item.text() : text_at(item.value(), "/metadata/name"));
+        step->title +=
+            " " + (is_path ? item.text() : api::string_at(item.value(), "/metadata/name"));
     }
     // A step cannot restore objects: those of a dump become new ones.
     for (auto& object : out.input.objects) {

@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <cmath>
 
+#include "api/codec/json.h"
 #include "api/proto/apps_v1.pb.h"
 #include "api/proto/batch_v1.pb.h"
 #include "api/proto/core_v1_config.pb.h"
@@ -132,7 +133,8 @@ void Recorder::note_wait(const Pod& pod, PodState* state) {
         why = condition->message();
     }
     json::array& reasons = state->reasons;
-    if (why.empty() || (!reasons.empty() && text_at(reasons.back(), "/message") == why)) return;
+    if (why.empty() || (!reasons.empty() && api::string_at(reasons.back(), "/message") == why))
+        return;
     const bool was_brief = !reasons.empty() && now() - reasons.back().at("at").as_double() < 1;
     if (was_brief || reasons.size() == kMaxReasons) reasons.pop_back();
     reasons.push_back({{"at", now()}, {"message", why}});

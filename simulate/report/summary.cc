@@ -125,7 +125,8 @@ class Summary {
             reasons.push_back(fmt::format("{} ({})", why, workloads.size()));
         if (!reasons.empty()) out.push_back(fmt::format("Notes: {}.", fmt::join(reasons, "; ")));
         for (const auto& row : rows_of(check, "leftOut"))
-            if (const auto why = text_at(row, "/why"); why == kInvalidOmitted || why == kCrdMissing)
+            if (const auto why = api::string_at(row, "/why");
+                why == kInvalidOmitted || why == kCrdMissing)
                 out.push_back(caveat(row, "names"));
         if (!shows_all_)
             out.emplace_back(
@@ -145,7 +146,7 @@ class Summary {
     }
 
     static std::string verdict_of(const json::value& part) {
-        const std::string verdict = text_at(part, "/verdict");
+        const std::string verdict = api::string_at(part, "/verdict");
         if (!part.as_object().contains("verdict")) return "from an earlier release";
         return verdict.empty() ? "" : printable(verdict) + ": ";
     }
@@ -202,7 +203,7 @@ class Summary {
         // A Service or PDB usually has the name of its workload.
         if (!one.group.empty() && !one.workload.ends_with(one.group.substr(one.group.find(' '))))
             remarks.push_back(name(row.at("group")));
-        if (!text_at(row, "/managedBy").empty())
+        if (!api::string_at(row, "/managedBy").empty())
             remarks.push_back("managed by " + name(row.at("managedBy")));
         if (one.doubt) remarks.push_back(fmt::format("assumes {}", doubt_name(*one.doubt)));
         if (one.is_known) remarks.emplace_back("in the baseline");
@@ -252,9 +253,9 @@ class Summary {
 
     void lead(const json::value& part, const std::string& prefix) {
         out_ += fmt::format("{}{}{}{}{}\n", out_.empty() ? "" : "\n", is_markdown_ ? "### " : "",
-                            prefix, verdict_of(part), printable(text_at(part, "/answer")));
+                            prefix, verdict_of(part), printable(api::string_at(part, "/answer")));
         list("Expectations", rows_of(part, "expectations"), INT32_MAX, [&](const json::value& row) {
-            const std::string lacks = text_at(row, "/lacks");
+            const std::string lacks = api::string_at(row, "/lacks");
             return fmt::format(
                 "{}  {} ({}{}{})", row.at("holds").as_bool() ? "PASS" : "FAIL",
                 name(row.at("expect")), row.as_object().contains("implied") ? "implied; " : "",

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 
+#include "api/codec/json.h"
 #include "simulate/input/input.h"
 #include "simulate/report/report.h"
 
@@ -101,7 +102,7 @@ void judge(std::vector<Expectation> expectations, const Evidence& evidence, json
 std::string already_down(const json::value& health) {
     std::map<std::string, int> counts;
     for (const auto& row : health.as_array())
-        if (const std::string state = text_at(row, "/spans/0/state");
+        if (const std::string state = api::string_at(row, "/spans/0/state");
             row.at("wentDown") == false && (state == "down" || state == "degraded"))
             ++counts[state];
     std::string out;
