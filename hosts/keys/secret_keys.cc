@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <array>
 
 #include "base/bytes.h"
 #include "base/random.h"
@@ -38,6 +39,20 @@ std::string SecretKeys::configuration() const {
            "- resources: [secrets]\n"
            "  providers:\n" +
            (mode == Mode::kEncrypting ? secretbox + identity : identity + secretbox);
+}
+
+std::optional<Encryption> encryption_of(std::string_view value) {
+    constexpr std::string_view kPrefix = "k8s:enc:";
+    if (!value.starts_with(kPrefix)) return std::nullopt;
+    value.remove_prefix(kPrefix.size());
+    std::array<std::string, 3> parts;
+    for (std::string& part : parts) {
+        const std::size_t end = value.find(':');
+        if (end == value.npos) return std::nullopt;
+        part = value.substr(0, end);
+        value.remove_prefix(end + 1);
+    }
+    return Encryption{parts[0], parts[2]};
 }
 
 }  // namespace hosts

@@ -6,7 +6,9 @@
 // them, and deleting one would protect nothing: older snapshots hold it under the same cluster.key.
 
 #include <cstdint>
+#include <optional>
 #include <string>
+#include <string_view>
 #include <vector>
 
 namespace hosts {
@@ -35,5 +37,14 @@ struct SecretKeys {
     // An EncryptionConfiguration with which Coxswain or kube-apiserver does the same.
     std::string configuration() const;
 };
+
+// How an API server has encrypted a stored value.
+struct Encryption {
+    std::string provider;  // such as aescbc or kms
+    std::string key;       // the name of the key, or of the KMS plugin
+};
+
+// Nothing unless the value has the prefix k8s:enc:PROVIDER:VERSION:NAME:.
+std::optional<Encryption> encryption_of(std::string_view value);
 
 }  // namespace hosts

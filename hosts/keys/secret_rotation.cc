@@ -80,15 +80,8 @@ base::Status for_each_secret(const SecretsCluster& cluster,
 // "secretbox:key1" for "k8s:enc:secretbox:v1:key1:…".
 std::string storage_of(std::string_view value) {
     if (!value.starts_with(kEncryptedPrefix)) return "plaintext";
-    value.remove_prefix(kEncryptedPrefix.size());
-    const auto take = [&value] {
-        const auto part = value.substr(0, value.find(':'));
-        value.remove_prefix(std::min(part.size() + 1, value.size()));
-        return part;
-    };
-    const auto provider = take();
-    take();
-    return fmt::format("{}:{}", provider, take());
+    const auto encryption = hosts::encryption_of(value);
+    return encryption ? encryption->provider + ":" + encryption->key : "malformed";
 }
 
 base::Error keyring_changed() {

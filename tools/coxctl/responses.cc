@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include "api/codec/yaml.h"
+#include "hosts/keys/secret_keys.h"
 #include "tools/coxctl/store_client.h"
 #include "tools/coxctl/stored_value.h"
 
@@ -63,7 +64,7 @@ std::string value_text(const std::string& value) {
     if (etcdctl_flags().is_hex) return hex_line(value);
     if (!prints_to_terminal()) return value + '\n';
     if (const auto object = stored_object(value)) return api::to_yaml(*object);
-    if (const auto encryption = encryption_of(value))
+    if (const auto encryption = hosts::encryption_of(value))
         return fmt::format("(encrypted by the provider {} with the key {}; {} bytes)\n",
                            one_line(encryption->provider), one_line(encryption->key), value.size());
     return value + '\n';
@@ -79,7 +80,7 @@ void print_kv_yaml(const mvccpb::KeyValue& kv, boost::json::object fields,
         return print_yaml(
             *object, fmt::format("{}{}{} at revision {}", event, event.empty() ? "" : " ", kv.key(),
                                  kv.mod_revision()));
-    if (const auto encryption = encryption_of(kv.value()))
+    if (const auto encryption = hosts::encryption_of(kv.value()))
         fields["encrypted"] = {{"provider", encryption->provider}, {"key", encryption->key}};
     print_yaml(fields, "");
 }

@@ -1,6 +1,5 @@
 #include "tools/coxctl/stored_value.h"
 
-#include <array>
 #include <memory>
 
 #include "api/codec/envelope.h"
@@ -35,20 +34,6 @@ std::optional<boost::json::value> stored_object(std::string_view value) {
     auto parsed = api::parse_json(api::to_json(*message, envelope->type));
     if (!parsed) return std::nullopt;
     return std::move(*parsed);
-}
-
-std::optional<Encryption> encryption_of(std::string_view value) {
-    constexpr std::string_view kPrefix = "k8s:enc:";
-    if (!value.starts_with(kPrefix)) return std::nullopt;
-    value.remove_prefix(kPrefix.size());
-    std::array<std::string, 3> parts;
-    for (std::string& part : parts) {
-        const std::size_t end = value.find(':');
-        if (end == value.npos) return std::nullopt;
-        part = value.substr(0, end);
-        value.remove_prefix(end + 1);
-    }
-    return Encryption{parts[0], parts[2]};
 }
 
 }  // namespace tools
