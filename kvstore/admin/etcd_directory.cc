@@ -5,15 +5,14 @@
 
 #include <algorithm>
 #include <boost/algorithm/string/join.hpp>
-#include <boost/algorithm/string/replace.hpp>
 #include <boost/endian/conversion.hpp>
 #include <boost/json/parse.hpp>
-#include <cctype>
 #include <filesystem>
 #include <map>
 
 #include "base/file.h"
 #include "base/log.h"
+#include "base/shell_word.h"
 #include "kvstore/admin/member_id.h"
 
 namespace tools {
@@ -118,15 +117,6 @@ base::Result<std::uint64_t> imported_cluster_id(const RestoreRequest& member, co
                                                  log.cluster, content.revision, content.hash)});
 }
 
-std::string shell_word(const std::string& text) {
-    const auto is_plain = [](unsigned char c) {
-        return std::isalnum(c) != 0 ||
-               std::string_view("/.:,=_-").find(char(c)) != std::string::npos;
-    };
-    if (!text.empty() && std::ranges::all_of(text, is_plain)) return text;
-    return "'" + boost::replace_all_copy(text, "'", "'\\''") + "'";
-}
-
 // The commands that give this member the data of a snapshot, and keep etcd's directory.
 std::string conversion_commands(const RestoreRequest& member) {
     fs::path path = fs::absolute(member.data_dir).lexically_normal();
@@ -140,8 +130,8 @@ std::string conversion_commands(const RestoreRequest& member) {
         "    mv -T {0} {1}\n"
         "    coxctl snapshot restore etcd.db --data-dir {0} --name {2} --initial-cluster {3}{4}\n"
         "    chown -R --reference={1} {0}",
-        shell_word(path), shell_word(path.string() + ".etcd"), shell_word(member.name),
-        shell_word(peers),
+        base::shell_word(path.string()), base::shell_word(path.string() + ".etcd"),
+        base::shell_word(member.name), base::shell_word(peers),
         has_token ? R"( --initial-cluster-token "${ETCD_INITIAL_CLUSTER_TOKEN:?}")" : "");
 }
 
