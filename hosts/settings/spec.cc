@@ -212,8 +212,6 @@ base::Result<Spec> read_spec(const std::string& path) {
 }
 
 base::Result<Spec> read_spec(const std::string& path, const std::string& text) {
-    // parse_spec() would repair invalid YAML by removing comments, also from the text of files.
-    TRY_VOID(api::read_yaml_file(text, path, {.keeps_text = true, .allows_equal_repeats = true}));
     TRY(Spec spec, parse_spec(text, path));
     // As a failed `coxctl config get >FILE` leaves it.
     if (text.find_first_not_of(" \r\n") == text.npos)
