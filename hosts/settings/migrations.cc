@@ -10,6 +10,7 @@
 
 #include "base/ascii.h"
 #include "base/file.h"
+#include "hosts/settings/spec.h"
 #include "hosts/settings/table.h"
 #include "hosts/settings/trial.h"
 #include "hosts/system/text.h"
@@ -61,7 +62,7 @@ base::Status comment_out_repeated_keys(
 
 }  // namespace
 
-base::Result<Spec> migrate_spec(const std::vector<std::string>& lines) {
+base::Result<Spec> spec_from_lines(const std::vector<std::string>& lines) {
     Spec out;
     for (const auto& line : lines) {
         TRY(Spec one, parse_spec(line, "the cluster's settings"));
@@ -83,7 +84,7 @@ void migrate_copied_settings(const hosts::HostFiles& host, Settings* config) {
         migrate_setting(&migrated);
         if (migrated.values == entry.values) continue;
         const auto keyring = host.open_keyring();
-        const auto stored = keyring ? migrate_spec(keyring->settings) : Spec();
+        const auto stored = keyring ? spec_from_lines(keyring->settings) : Spec();
         if (stored && stored->contains(entry.key) &&
             spec_file(*stored, entry.key) == migrated.values[0])
             entry = std::move(migrated);

@@ -23,8 +23,7 @@
 
 namespace tools {
 
-// 1 and 2: the specification in Keyring::settings.
-base::Result<Spec> migrate_spec(const std::vector<std::string>& lines);
+// 1 and 2 are part of spec_from_lines(), which spec.h declares.
 
 // 2: `entry` as it was meant in a stored file.
 void migrate_setting(Setting* entry);

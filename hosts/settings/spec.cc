@@ -17,7 +17,6 @@
 #include "hosts/keys/host_files.h"
 #include "hosts/settings/config_lines.h"
 #include "hosts/settings/config_reader.h"
-#include "hosts/settings/migrations.h"
 #include "hosts/settings/settings.h"
 #include "hosts/system/aliases.h"
 #include "hosts/system/text.h"
@@ -145,10 +144,6 @@ base::Result<Spec> parse_spec(std::string_view text, std::string_view source) {
         out[entry.key] = std::move(values);
     }
     return out;
-}
-
-base::Result<Spec> spec_from_lines(const std::vector<std::string>& lines) {
-    return migrate_spec(lines);
 }
 
 std::vector<std::string> spec_lines(const Spec& spec) {

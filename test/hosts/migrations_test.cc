@@ -6,6 +6,7 @@
 #include "base/file.h"
 #include "base/seal.h"
 #include "hosts/settings/config_reader.h"
+#include "hosts/settings/spec.h"
 #include "hosts/system/temporary_directory.h"
 
 namespace tools {
@@ -38,13 +39,16 @@ class HostMigrations : public testing::Test {
 };
 
 TEST_F(HostMigrations, TheFirstOfTheSpecificationsRepeatedKeysCounts) {
-    EXPECT_EQ(spec_text(migrate_spec({"snapshot-keep: 3", "snapshot-keep: 4"}).value()),
+    EXPECT_EQ(spec_text(spec_from_lines({"snapshot-keep: 3", "snapshot-keep: 4"}).value()),
               "snapshot-keep: 3\n");
 }
 
 TEST_F(HostMigrations, AStoredSwitchKeepsItsMeaning) {
     const auto migrated = [](const std::string& word) {
-        return migrate_spec({"network-policy: '" + word + "'"}).value().at("network-policy").at(0);
+        return spec_from_lines({"network-policy: '" + word + "'"})
+            .value()
+            .at("network-policy")
+            .at(0);
     };
     for (const char* word : {"", "+", "Enable", "2", "0x10"})
         EXPECT_EQ(migrated(word), "true") << word;
