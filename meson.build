@@ -80,8 +80,12 @@ elif pgo != ''
   add_project_link_arguments('-Wl,-z,keep-text-section-prefix', language: 'cpp')
 endif
 
-# What the simulator and the fuzzers run for minutes is optimized where the rest is not (the sanitized build).
-hot = get_option('optimization') == '0' and get_option('b_sanitize') != 'none' ? ['optimization=1'] : []
+# What a request to the datastore runs, in the server and in coxctl bench, can be optimized where the rest is not.
+assert(not get_option('fast_datastore') or get_option('optimization') == '0', '-Dfast_datastore requires -Doptimization=0')
+served = get_option('fast_datastore') ? ['optimization=1'] : []
+# The sanitized build optimizes the part of that which the simulator and the fuzzers run for minutes.
+is_slowly_sanitized = get_option('optimization') == '0' and get_option('b_sanitize') != 'none'
+hot = is_slowly_sanitized ? ['optimization=1'] : served
 # What is on no request's way is optimized less than the rest.
 cold = get_option('optimization') == '0' or pgo != '' ? [] : ['optimization=1']
 # The code of commands is optimized for size, which compiles faster still.

@@ -22,7 +22,7 @@ if with_programs
     sources: vcs_tag(command: [files('../tools/print_version'), meson.project_version()], input: 'version.cc.in', output: 'version.cc',
       fallback: '"@0@+0.unknown"'.format(meson.project_version())))
   # The sanitizers' tables need over a million relocations, which each start would apply.
-  program_dep = hot.length() == 0 ? [] : declare_dependency(link_args: '-no-pie')
+  program_dep = is_slowly_sanitized ? declare_dependency(link_args: '-no-pie') : []
   if is_static
     time_zones = custom_target(input: '/usr/share/zoneinfo/tzdata.zi', output: 'time_zones.cc', capture: true,
       command: [find_program('../tools/gen/time_zones.py'), '@INPUT@'])

@@ -24,12 +24,12 @@ def run(*command: object) -> str:
     return done.stdout
 
 
-def wait_until(what: str, condition: Callable[[], object], seconds: float) -> None:
+def wait_until(what: str, condition: Callable[[], object], seconds: float, pause: float = 0.02) -> None:
     deadline = time.monotonic() + seconds
     while not condition():
         if time.monotonic() > deadline:
             raise Failure(f"timed out after {seconds:.0f} s waiting until {what}")
-        time.sleep(0.02)
+        time.sleep(pause)
 
 
 @dataclasses.dataclass

@@ -2,8 +2,6 @@
 
 import collections
 import pathlib
-import time
-from collections.abc import Callable
 from typing import Any
 
 
@@ -26,11 +24,3 @@ def deployment(name: str, pods: int) -> dict[str, Any]:
     template = {"metadata": {"labels": labels}, "spec": {"containers": [{"name": "c", "image": "example.test/a"}]}}
     spec = {"replicas": pods, "selector": {"matchLabels": labels}, "template": template}
     return {"apiVersion": "apps/v1", "kind": "Deployment", "metadata": {"name": name}, "spec": spec}
-
-
-def wait(what: str, done: Callable[[], object], seconds: float) -> None:
-    until = time.monotonic() + seconds
-    while not done():
-        if time.monotonic() > until:
-            raise RuntimeError(f"not within {seconds} s: {what}")
-        time.sleep(0.1)

@@ -20,7 +20,8 @@ import time
 from collections.abc import Iterable, Iterator
 from typing import Any
 
-from bench.rollouts import cpu_of, wait
+from bench.cluster_planes import wait_until
+from bench.rollouts import cpu_of
 from harness import COXSWAIN, SOURCE, free_port
 from harness.api import Api, Refused, tls_context
 
@@ -158,7 +159,7 @@ class Bench:
             )
         )
         self.pool = stack.enter_context(concurrent.futures.ThreadPoolExecutor(16))
-        wait("the API server is ready", self.is_ready, 60)
+        wait_until("the API server is ready", self.is_ready, 60)
 
     def is_ready(self) -> bool:
         try:
@@ -212,7 +213,7 @@ class Bench:
             time.sleep(0.2)
             return not self.items(MEASURED, "pods", "fieldSelector=spec.nodeName%3D&limit=1")
 
-        wait("all measured pods are bound", all_bound, self.args.timeout)
+        wait_until("all measured pods are bound", all_bound, self.args.timeout, pause=0.1)
 
     def command(self, scheduler: str) -> tuple[object, ...]:
         if scheduler == "coxswain":

@@ -8,7 +8,8 @@ import subprocess
 import sys
 import time
 
-from bench.rollouts import cpu_of, deployment, wait
+from bench.cluster_planes import wait_until
+from bench.rollouts import cpu_of, deployment
 from harness import COXCTL, Cluster
 from harness.api import Api
 
@@ -39,7 +40,7 @@ class Master(Cluster):
     def __init__(self, nodes):
         super().__init__("--members", "1", "--hollow-nodes", nodes)
         self.nodes, self.api, self.pid = nodes, Api.of_cluster(self.status(), timeout=120), self.status()["members"][0]["pid"]
-        wait("all nodes are there", lambda: len(self.api.call("GET", "/api/v1/nodes")["items"]) == nodes, 60)
+        wait_until("all nodes are there", lambda: len(self.api.call("GET", "/api/v1/nodes")["items"]) == nodes, 60)
 
     def apply(self, kind, count, pods):
         """When their time begins: now, or for cron jobs at the minute that all of them wait for."""
@@ -58,7 +59,7 @@ class Master(Cluster):
                 sys.exit(f"{value} pods of {pods} have succeeded")
             return value if kind == "CronJob" else value == pods
         for number in range(count):
-            wait(f"{path}-{number} is ready", lambda: is_ready(number), 900)
+            wait_until(f"{path}-{number} is ready", lambda: is_ready(number), 900, pause=0.1)
 
     def written_in(self, seconds):
         """How often, by resource."""

@@ -61,7 +61,7 @@ sources = files(
   'server/json_gateway.cc', 'server/jwt.cc', 'server/keep_alive_service.cc', 'server/lock_service.cc', 'server/maintenance_service.cc',
   'server/range_stream.cc', 'server/store_metrics.cc', 'server/waiting.cc', 'server/watch_service.cc')
 kv_server_lib = static_library('kvstore_server', sources,
-  cpp_pch: 'server/pch/server_pch.h', build_by_default: false,
+  cpp_pch: 'server/pch/server_pch.h', build_by_default: false, override_options: served,
   dependencies: [kv_node_dep, kv_backup_dep, kv_password_dep, net_dep, dep_openssl, dep_json])
 kv_server_dep = declare_dependency(link_with: kv_server_lib, dependencies: [kv_node_dep, kv_backup_dep, kv_password_dep, net_dep, dep_openssl, dep_json])
 

@@ -11,7 +11,7 @@ sources = files(
   'tls_context.cc', 'tls_files.cc', 'tls_session.cc', 'transport.cc', 'tunnel.cc',
   'websocket.cc', 'accept_failures.cc', 'certificate_names.cc', 'chain_verifier.cc')
 net_lib = static_library('net', sources,
-  cpp_pch: 'pch/net_pch.h', cpp_args: net_args,
+  cpp_pch: 'pch/net_pch.h', cpp_args: net_args, override_options: served,
   dependencies: [base_dep, dep_nghttp2, dependency('zlib', include_type: 'system')])
 deflate_lib = with_programs ? static_library('deflate', 'deflate.cc', dependencies: [base_dep, dep_isal]) : []
 net_dep = declare_dependency(link_with: [net_lib, deflate_lib], dependencies: [base_dep, dep_nghttp2])

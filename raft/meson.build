@@ -20,7 +20,7 @@ raft_wire_dep = declare_dependency(link_with: raft_wire_lib, dependencies: [raft
 sources = files(
   'transport/inbound.cc', 'transport/inquiry.cc', 'transport/links.cc', 'transport/snapshot_stream.cc', 'transport/tcp_peers.cc')
 raft_transport_lib = static_library('raft_transport', sources,
-  include_directories: inc_root, dependencies: [raft_wire_dep, net_dep])
+  include_directories: inc_root, override_options: served, dependencies: [raft_wire_dep, net_dep])
 raft_transport_dep = declare_dependency(link_with: raft_transport_lib, dependencies: [raft_wire_dep, net_dep])
 
 if is_installed

@@ -1,7 +1,29 @@
 # tools: command lines and role wiring, one folder per binary.
 describe_lib = static_library('describe', 'describe.cc', 'usage.cc', override_options: small, dependencies: [base_dep, dep_cli])
-optimized_templates = hot.length() == 0 ? [] : static_library('optimized_templates', 'optimized_templates.cc',
-  override_options: ['optimization=2'], dependencies: dep_cli).extract_all_objects(recursive: false)
+
+# The load generator. Its own CPU time is part of what a benchmark measures.
+sources = files(
+  'coxctl/bench/api_operations.cc', 'coxctl/bench/driver.cc', 'coxctl/bench/latencies.cc', 'coxctl/bench/measurement.cc', 'coxctl/bench/store_channels.cc',
+  'coxctl/bench/store_operations.cc', 'coxctl/bench/store_watchers.cc', 'coxctl/bench/workload.cc')
+generator_lib = static_library('generator', sources, override_options: served, dependencies: host_commands_dep)
+
+# Of several copies of an inline function, the linker keeps the first. Meson passes these objects before a program's own,
+# so that optimized code calls no unoptimized copy.
+server_first = []
+client_first = []
+if is_slowly_sanitized
+  server_first = static_library('optimized_templates', 'optimized_templates.cc',
+    override_options: ['optimization=2'], dependencies: dep_cli).extract_all_objects(recursive: false)
+  client_first = server_first
+elif served != []
+  foreach library : [base_lib, net_lib, raft_core_lib, raft_wal_lib, raft_wire_lib, raft_transport_lib, kv_proto_lib, kv_core_lib,
+      kv_replica_lib, kv_host_lib, kv_node_lib, kv_server_lib]
+    server_first += library.extract_all_objects(recursive: false)
+  endforeach
+  foreach library : [base_lib, net_lib, kv_proto_lib, generator_lib]
+    client_first += library.extract_all_objects(recursive: false)
+  endforeach
+endif
 
 sources = files(
   'coxswain/auto_tls.cc', 'coxswain/config.cc', 'coxswain/config_checks.cc', 'coxswain/flags.cc', 'coxswain/metric_settings.cc',
@@ -13,21 +35,16 @@ sources = files(
   'coxswain/host_role.cc', 'coxswain/role_listener.cc',
   'coxswain/simulate_command.cc', 'coxswain/store_role.cc', 'coxswain/forced_cluster.cc', 'coxswain/check_config.cc', 'coxswain/validate_objects.cc')
 coxswain_exe = executable('coxswain', sources,
-  install: true, objects: optimized_templates, link_with: [flags_lib, describe_lib, crash_lib],
+  install: true, objects: server_first, link_with: [flags_lib, describe_lib, crash_lib],
   # Aligned, so that the code can be in huge pages (base/huge_pages.h).
   link_args: '-Wl,-z,max-page-size=0x200000',
   dependencies: [program_dep, dep_jemalloc, dep_cli, hosts_dep, kv_ports_dep, apiserver_dep, controllers_dep, hollow_nodes_dep, simulate_dep])
 
-# The load generator. Its own CPU time is part of what a benchmark measures.
-sources = files(
-  'coxctl/bench/api_operations.cc', 'coxctl/bench/driver.cc', 'coxctl/bench/latencies.cc', 'coxctl/bench/measurement.cc', 'coxctl/bench/store_channels.cc',
-  'coxctl/bench/store_operations.cc', 'coxctl/bench/store_watchers.cc', 'coxctl/bench/workload.cc')
-generator_lib = static_library('generator', sources, dependencies: host_commands_dep)
-
 # The clients that coxctl runs against a cluster.
 bench_page = custom_target('bench_page', input: [page_parts, 'coxctl/bench/report.js'], output: 'bench_page.inc', capture: true, command: page_command)
 sources = files(
-  'coxctl/bench/api_server.cc', 'coxctl/bench/command.cc', 'coxctl/bench/datastore.cc', 'coxctl/bench/report.cc', 'coxctl/bench/runs.cc', 'coxctl/bench/subject.cc', 'coxctl/bench/table.cc',
+  'coxctl/bench/api_server.cc', 'coxctl/bench/command.cc', 'coxctl/bench/datastore.cc', 'coxctl/bench/report.cc', 'coxctl/bench/runs.cc',
+  'coxctl/bench/servers.cc', 'coxctl/bench/subject.cc', 'coxctl/bench/table.cc',
   'coxctl/chaos/chaos.cc', 'coxctl/chaos/command.cc', 'coxctl/chaos/counters.cc', 'coxctl/chaos/deployment.cc', 'coxctl/chaos/workload.cc',
   'coxctl/top/sample.cc', 'coxctl/top/sampler.cc', 'coxctl/top/terminal.cc', 'coxctl/top/top.cc', 'coxctl/top/view.cc')
 load_lib = static_library('coxctl_load', sources,
@@ -45,6 +62,6 @@ sources += files(
   'coxctl/output.cc', 'coxctl/responses.cc', 'coxctl/store_connection.cc', 'coxctl/stored_value.cc', 'coxctl/txn_command.cc',
   'coxctl/watch_command.cc', 'coxctl/doctor_command.cc', 'coxctl/completion.cc', 'coxctl/deletion_guard.cc', 'coxctl/key_operation.cc', 'coxctl/txn_text.cc')
 coxctl_exe = executable('coxctl', sources,
-  install: true, objects: optimized_templates, link_with: [describe_lib, load_lib], override_options: small,
+  install: true, objects: client_first, link_with: [describe_lib, load_lib], override_options: small,
   dependencies: [program_dep, dep_cli, host_commands_dep, scheduler_dep])
 alias_target('bin', coxswain_exe, coxctl_exe)

@@ -1,6 +1,5 @@
 // Only for the sanitized builds, which are unoptimized: the library code that they run most, with
-// optimization and with the same sanitizers. Of several copies of an inline function, the linker
-// keeps the first, so Meson passes this object before a program's own.
+// optimization and with the same sanitizers. tools/meson.build links it first.
 
 #include <CLI/CLI.hpp>
 #include <functional>

@@ -40,7 +40,7 @@ base::Result<std::string> lasting_authority(const MasterHost& host, std::chrono:
 }  // namespace
 
 Membership::Membership(const pb::MemberListResponse& list)
-    : cluster_id(list.header().cluster_id()) {
+    : cluster_id(list.header().cluster_id()), responder(list.header().member_id()) {
     for (const auto& m : list.members())
         nodes.push_back({m.name().empty() ? fmt::format("{:x}", m.id()) : m.name(),
                          m.clienturls().empty() ? "" : m.clienturls(0),

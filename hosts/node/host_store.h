@@ -32,6 +32,7 @@ struct Membership {
     }
 
     std::uint64_t cluster_id = 0;
+    std::uint64_t responder = 0;  // the member that has returned the list
     std::vector<ClusterNode> nodes;
 };
 

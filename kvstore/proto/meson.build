@@ -17,7 +17,7 @@ foreach name : ['auth', 'command', 'election', 'health', 'kv', 'lock', 'members'
     depend_files: kv_proto_files,
     install: is_public, install_dir: is_public ? [false, get_option('includedir') / 'coxswain/kvstore/proto'] : [],
     install_tag: is_public ? [false, 'devel'] : [],
-    command: protoc_command + ['kvstore/proto/' + name + '.proto'])
+    command: (served == [] ? protoc_command : protoc_for_speed) + ['kvstore/proto/' + name + '.proto'])
 endforeach
 
 kv_proto_headers = []

@@ -5,7 +5,7 @@ kv_replica_lib = static_library('kvstore_replica', sources,
 kv_replica_dep = declare_dependency(link_with: kv_replica_lib, dependencies: [raft_wal_dep])
 
 kv_host_lib = static_library('kvstore_host', 'host.cc',
-  include_directories: inc_root, dependencies: [kv_replica_dep, raft_transport_dep])
+  include_directories: inc_root, override_options: served, dependencies: [kv_replica_dep, raft_transport_dep])
 kv_host_dep = declare_dependency(link_with: kv_host_lib, dependencies: [kv_replica_dep, raft_transport_dep])
 
 if is_installed

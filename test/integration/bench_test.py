@@ -24,10 +24,13 @@ def keys():
     return cluster.coxctl("list", "coxctl-bench").split()
 
 
-def handled(method):
+def metric(pattern):
     pages = (urllib.request.urlopen(m["client"] + "/metrics", context=tls).read().decode() for m in status["members"])
-    pattern = rf'^grpc_server_handled_total{{(?=.*grpc_code="OK")(?=.*grpc_method="{method}").*}} (\S+)'
-    return [sum(map(float, re.findall(pattern, page, re.M))) for page in pages]
+    return [sum(map(float, re.findall(rf"^{pattern} (\S+)", page, re.M))) for page in pages]
+
+
+def handled(method):
+    return metric(rf'grpc_server_handled_total{{(?=.*grpc_code="OK")(?=.*grpc_method="{method}").*}}')
 
 
 def rows(*flags):
@@ -56,6 +59,25 @@ def the_counts_are_those_of_the_servers():
         equal((row["errors"], row["server_cpu_us"] >= 0), ({}, True))
     equal(keys(), ["coxctl-bench/own"])
     cluster.coxctl("del", "coxctl-bench/own")
+
+
+def puts_alone_have_the_watchers_that_are_asked_for():
+    before = sum(metric("etcd_debugging_mvcc_events_total"))
+    rows("put", "--operations", "30", "--clients", "1", "--watchers", "4")
+    equal(sum(metric("etcd_debugging_mvcc_events_total")) - before, 30 * 4)
+
+
+def a_member_under_two_names_counts_once():
+    address = status["members"][0]["client"]
+    flags = "--cacert", status["ca"], "--cert", status["cert"], "--key-file", status["key"], "--clients", "5"
+    endpoints = f"{address},{address.replace('127.0.0.1', 'localhost')}"
+    before = metric("process_cpu_seconds_total")[0]
+    output = run(COXCTL, "bench", "get", "--endpoints", endpoints, "--duration", "1s", "-o", "json", *flags)
+    results = json.loads(output)
+    [row] = results["targets"][0]["rows"]
+    used = metric("process_cpu_seconds_total")[0] - before
+    equal(0 < row["server_cpu_us"] * row["count"] / 1e6 <= used + 0.01, True, (row["server_cpu_us"], used))
+    contains(" ".join(results["notes"]), "only 1 of its 3 members")
 
 
 def a_timed_row_puts_as_many_distinct_keys_as_it_reports():
@@ -169,6 +191,7 @@ def a_flag_that_would_do_nothing_is_rejected():
         ("--mix", ""),
         ("ycsb-a", "--batch", "2"),
         ("--nodes", "2"),
+        ("pods", "--watchers", "2"),
         ("--user", "a:b"),
         ("put", "api"),
         ("--p99", "10"),
@@ -202,6 +225,8 @@ def a_temporary_cluster_is_compared_and_removed():
 main(
     [
         the_counts_are_those_of_the_servers,
+        puts_alone_have_the_watchers_that_are_asked_for,
+        a_member_under_two_names_counts_once,
         a_timed_row_puts_as_many_distinct_keys_as_it_reports,
         every_preset_runs_on_a_schedule,
         a_search_prints_its_steps,

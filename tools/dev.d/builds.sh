@@ -14,7 +14,7 @@ configure() {
         build) options=(-Dtests=disabled)
             [ -n "$CONDA" ] || options=(-Dprefer_static=true -Dopenssl="$(own_libraries)/openssl" -Disal="$(own_libraries)/libisal" ${PROFILE:+"-Dpgo=$PROFILE"}) ;;
         # Of up and test.
-        build-quick) options=(-Doptimization=0 -Db_staticpic=false) flags="" ;;
+        build-quick) options=(-Doptimization=0 -Dfast_datastore=true -Db_staticpic=false) flags="" ;;
         build-dev) options=(-Doptimization=0) flags="" ;;
         build-lint) options=(-Doptimization=0) ;;
         build-asan) options=(-Doptimization=0 "${sanitizers[@]}") ;;

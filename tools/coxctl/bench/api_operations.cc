@@ -72,11 +72,7 @@ class ApiOperations final : public Session {
                       operation != Operation::kCreate;
         if (!response && !out.is_miss) co_return response.error();
         if (operation != Operation::kCreate) co_return out;
-        const std::int64_t version = number_after(kVersionField, response->text());
-        for (auto last = objects_.last_created_version.load();
-             last < version &&
-             !objects_.last_created_version.compare_exchange_weak(last, version);) {
-        }
+        raise_to(&objects_.last_created_version, number_after(kVersionField, response->text()));
         co_return out;
     }
 

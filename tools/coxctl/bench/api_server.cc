@@ -43,7 +43,7 @@ class ApiServer final : public Subject {
         // Every API server, and every client that watches ConfigMaps, holds them in memory.
         constexpr std::int64_t kObjectBytes = 1000;
         objects_.left = (std::int64_t{64} << 20) / (workload.value_bytes + kObjectBytes);
-        if (workload.mix.has(Operation::kRollout)) {
+        if (workload.starts_pods()) {
             if (objects_.next_number > 0) TRY_VOID(remove_pods());
             objects_.left = target_.most_pods;
         }

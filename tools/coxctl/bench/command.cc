@@ -1,7 +1,4 @@
-// `coxctl bench`: its flags, and the servers that they select.
-
-#include <linux/magic.h>
-#include <sys/vfs.h>
+// `coxctl bench`: its flags, and the order of its steps.
 
 #include <CLI/CLI.hpp>
 #include <boost/json.hpp>
@@ -11,18 +8,17 @@
 
 #include "base/cgroup.h"
 #include "base/duration.h"
-#include "hosts/local/temporary_cluster.h"
 #include "hosts/system/progress.h"
 #include "tools/coxctl/bench/report.h"
 #include "tools/coxctl/bench/runs.h"
+#include "tools/coxctl/bench/servers.h"
 #include "tools/coxctl/bench/values.h"
 #include "tools/coxctl/commands.h"
 #include "tools/coxctl/store_client.h"
+#include "tools/coxctl/unoptimized.h"
 
 namespace tools::bench {
 namespace {
-
-constexpr int kPodsPerNode = 100;
 
 // What is not set is up to the workload.
 struct Flags {
@@ -44,11 +40,7 @@ struct Flags {
     std::int64_t operations = 0;
     std::optional<int> threads;
 
-    std::string kubeconfig;
-    int nodes = 100;
-    std::vector<std::string> versus;
-    net::TlsFiles versus_tls;
-    std::string versus_user;
+    ServerFlags servers;
     std::string report;
     bool keeps_keys = false;
 };
@@ -63,20 +55,21 @@ base::Result<std::vector<Workload>> workloads_of(const Flags& flags) {
         TRY(Mix mix, in_context(Mix::parse(flags.mix), "--mix"));
         out.push_back({.name = "mix", .mix = std::move(mix)});
     }
+    const bool has_watch_rows = std::ranges::any_of(out, &Workload::counts_events);
     for (Workload& workload : out) {
         if (workload.is_kubernetes != out[0].is_kubernetes ||
-            (workload.name == "pods") != (out[0].name == "pods"))
+            workload.starts_pods() != out[0].starts_pods())
             return base::invalid_argument(
                 fmt::format("{} and {} need different servers, so run them one after the other",
                             out[0].name, workload.name));
-        const bool has_batches =
-            workload.mix.is_only(Operation::kInsert) || workload.mix.is_only(Operation::kRollout);
+        const bool has_batches = workload.mix.is_only(Operation::kInsert) || workload.starts_pods();
         if (has_batches) workload.batch = flags.batch.value_or(workload.batch);
         if (flags.batch && !has_batches && workload.name != "get")
             return base::invalid_argument("--batch is for put, watch and pods, not for " +
                                           workload.name);
-        // `--watchers` alone leaves put and get as they are.
-        if (workload.counts_events || workload.has_warmup)
+        if (flags.watchers && workload.starts_pods())
+            return base::invalid_argument("--watchers is not for pods");
+        if (workload.counts_events || !has_watch_rows)
             workload.watchers = flags.watchers.value_or(workload.watchers);
         if (workload.counts_events && workload.watchers == 0)
             return base::invalid_argument(workload.name + " needs at least one of --watchers");
@@ -113,7 +106,7 @@ base::Result<Plan> plan_of(const Flags& flags, const Workload& first) {
             is_scheduled ? std::vector{kScheduledClients} : std::vector{1, out.peak_clients};
     TRY(out.pace.duration, base::parse_duration("--duration", flags.duration));
     TRY(out.pace.warmup, base::parse_duration("--warmup", out.warms_up_all ? flags.warmup : "1s"));
-    const bool waits_for_pods = first.name == "pods" && !has_flag("--timeout-ms");
+    const bool waits_for_pods = first.starts_pods() && !has_flag("--timeout-ms");
     out.pace.timeout = waits_for_pods ? std::chrono::minutes(10) : call_timeout();
     // The other cores are for servers on this machine.
     out.pace.threads =
@@ -140,136 +133,15 @@ void catch_interruptions() {
     (void)std::signal(SIGPIPE, SIG_IGN);
 }
 
-// The first subject, and that of --versus.
-class Servers {
-  public:
-    Servers(const Flags& flags, const Workload& first, base::Millis timeout)
-        : flags_(flags),
-          is_kubernetes_(first.is_kubernetes),
-          has_pods_(first.name == "pods"),
-          timeout_(timeout) {}
-
-    base::Status connect(std::vector<std::string>* notes) {
-        TRY_VOID(check_flags());
-        if (!flags_.versus.empty()) {
-            TRY(subjects.emplace_back(), in_context(connect_versus(), "--versus"));
-        }
-        // A variable may have been exported for daily work on a production cluster.
-        if (!is_aimed()) TRY_VOID(start_temporary(notes));
-        TRY(auto first, connect_first());
-        subjects.insert(subjects.begin(), std::move(first));
-        return {};
-    }
-
-    // The temporary cluster is removed as a whole.
-    std::span<const std::unique_ptr<Subject>> lasting() const {
-        return std::span(subjects).subspan(temporary_ ? 1 : 0);
-    }
-
-    std::vector<std::unique_ptr<Subject>> subjects;
-
-  private:
-    static bool is_aimed() {
-        return std::ranges::any_of(
-            std::array{"--cluster", "--endpoints", "--host-dir", "--kubeconfig"}, has_flag);
-    }
-
-    base::Status check_flags() const {
-        if (has_pods_ && (is_aimed() || !flags_.versus.empty()))
-            return base::invalid_argument(
-                "pods runs only on a temporary cluster, because real nodes would start its pods");
-        if (has_pods_ && flags_.operations > std::int64_t{flags_.nodes} * kPodsPerNode)
-            return base::invalid_argument(fmt::format(
-                "{} pods do not fit on {} nodes; raise --nodes", flags_.operations, flags_.nodes));
-        if (!has_pods_ && has_flag("--nodes"))
-            return base::invalid_argument("--nodes is for the workload pods");
-        for (const char* flag : {"--user", "--cacert", "--cert", "--key-file"})
-            if (has_flag(flag) && !is_aimed())
-                return base::invalid_argument(fmt::format(
-                    "{} needs --endpoints; without it, a temporary cluster is measured", flag));
-        if (is_kubernetes_ && (has_flag("--endpoints") || has_flag("--host-dir")))
-            return base::invalid_argument(
-                "the workloads of the API take --kubeconfig or --cluster");
-        if (!is_kubernetes_ && has_flag("--kubeconfig"))
-            return base::invalid_argument(
-                "--kubeconfig is for the workloads of the API, as in coxctl bench api");
-        return {};
-    }
-
-    base::Result<std::unique_ptr<Subject>> connect_local(const Cluster& cluster,
-                                                         const std::string& name) const {
-        if (!is_kubernetes_) return connect_datastore(target_of(cluster), name);
-        TRY(api::Kubeconfig kubeconfig, api::read_kubeconfig(cluster.kubeconfig_path()));
-        // Separate API servers are not among the members' processes.
-        auto processes = cluster.processes().empty() ? metrics_pages(target_of(cluster))
-                                                     : std::vector<MetricsPage>();
-        return connect_api({std::move(kubeconfig), timeout_, name, std::move(processes),
-                            std::int64_t{flags_.nodes} * kPodsPerNode});
-    }
-
-    base::Result<std::unique_ptr<Subject>> connect_through(const std::string& file) const {
-        TRY(api::Kubeconfig kubeconfig, api::read_user_kubeconfig(file, ""));
-        return connect_api({std::move(kubeconfig), timeout_});
-    }
-
-    base::Result<std::unique_ptr<Subject>> connect_versus() const {
-        if (flags_.versus.size() == 1 && std::filesystem::is_directory(flags_.versus[0])) {
-            TRY(const Cluster cluster, Cluster::open(flags_.versus[0]));
-            return connect_local(cluster, "");
-        }
-        if (is_kubernetes_) return connect_through(flags_.versus[0]);
-        TRY(const Target target, make_target(flags_.versus, flags_.versus_tls, flags_.versus_user));
-        return connect_datastore(target, "");
-    }
-
-    base::Result<std::unique_ptr<Subject>> connect_first() const {
-        if (temporary_) return connect_local(temporary_->cluster, "the temporary cluster");
-        if (has_flag("--kubeconfig")) return connect_through(flags_.kubeconfig);
-        if (is_kubernetes_) {
-            TRY(const Cluster cluster, open_local_cluster());
-            return connect_local(cluster, "");
-        }
-        TRY(const Target store, target());
-        return connect_datastore(store, "");
-    }
-
-    base::Status start_temporary(std::vector<std::string>* notes) {
-        say("Starting a temporary cluster of three members.");
-        // A comparison is fair only if both or neither have TLS.
-        ClusterOptions options{
-            .members = 3, .insecure = !subjects.empty() && !subjects[0]->description().has_tls};
-        if (has_pods_) {
-            options.hollow_nodes = flags_.nodes;
-            // The members' metrics then include the controllers and the scheduler.
-            options.extra_flags = {"role-isolation: none"};
-        }
-        TRY(temporary_, TemporaryCluster::start({.cluster = std::move(options)}));
-        struct statfs disk {};
-        if (temporary_ && ::statfs(temporary_->directory->path().c_str(), &disk) == 0 &&
-            disk.f_type == TMPFS_MAGIC)
-            notes->emplace_back(
-                "The temporary cluster's data is in memory, where fsync costs nothing. Set TMPDIR "
-                "to measure a disk.");
-        return {};
-    }
-
-    const Flags& flags_;
-    const bool is_kubernetes_;
-    const bool has_pods_;
-    const base::Millis timeout_;
-    std::optional<TemporaryCluster> temporary_;
-};
-
 void add_general_notes(Results* results) {
     for (const TargetResults& target : results->targets)
-        if (const Description& it = target.description; it.endpoints < it.members)
+        if (const Description& it = target.description; it.reached_members < it.members)
             results->notes.push_back(
                 fmt::format("The CPU time of {} is that of only {} of its {} members.", it.name,
-                            it.endpoints, it.members));
-#ifndef __OPTIMIZE__
-    results->notes.emplace_back(
-        "This build is not optimized, and several times slower than that of tools/dev build.");
-#endif
+                            it.reached_members, it.members));
+    // The API server is built as this file is, and the datastore as the generator is.
+    if (!(results->workloads[0].is_kubernetes ? kIsFileOptimized : is_generator_optimized()))
+        results->notes.emplace_back(kUnoptimizedNote);
 }
 
 base::Status write_report(const std::string& path, const std::string& text,
@@ -312,9 +184,9 @@ base::Status run_bench(const Flags& flags) {
     TRY(results.p99_ms, p99_ms_of(flags));
     TRY(const Plan plan, plan_of(flags, results.workloads[0]));
     if (!flags.report.empty()) TRY_VOID(check_report(flags.report));
-    Servers servers(flags, results.workloads[0], plan.pace.timeout);
+    Servers servers(flags.servers, results.workloads[0], plan.pace.timeout);
     TRY_VOID(servers.connect(&results.notes));
-    for (const auto& subject : servers.subjects)
+    for (const auto& subject : servers.subjects())
         results.targets.push_back({subject->description()});
     for (const auto& subject : servers.lasting())
         say("The {} on {} have the prefix {}.",
@@ -325,7 +197,7 @@ base::Status run_bench(const Flags& flags) {
     add_general_notes(&results);
     catch_interruptions();
 
-    base::Status outcome = measure_all(servers.subjects, plan, &results);
+    base::Status outcome = measure_all(servers.subjects(), plan, &results);
     const auto keep_last_error = [&outcome](const base::Status& next) {
         if (!next && !outcome) say("coxctl: {}", outcome.error().message);
         if (!next) outcome = next;
@@ -362,14 +234,15 @@ void add_workload_flags(CLI::App* command, Flags& flags) {
         ->check(CLI::Range(1, kMost));
     command
         ->add_option("--watchers", flags.watchers,
-                     "Number of watches that receive each write. Default: 48 for watch.")
+                     "Number of watches that receive each write. If watch is among the workloads, "
+                     "only its writes. Default: 48 for watch.")
         ->check(CLI::Range(0, kMost));
     add_number(command, "--connections", flags.connections,
                "Number of connections, rounded up to a multiple of the endpoints.", 1, 1000);
     command->add_flag("--serializable", flags.is_serializable,
                       "Read from each member's own data, without a quorum.");
-    add_number(command, "--nodes", flags.nodes, "Number of hollow nodes for the workload pods.", 1,
-               5000);
+    add_number(command, "--nodes", flags.servers.nodes,
+               "Number of hollow nodes for the workload pods.", 1, 5000);
 }
 
 void add_pace_flags(CLI::App* command, Flags& flags) {
@@ -409,20 +282,20 @@ void add_pace_flags(CLI::App* command, Flags& flags) {
 
 void add_target_flags(CLI::App* command, Flags& flags) {
     command
-        ->add_option("--kubeconfig", flags.kubeconfig,
+        ->add_option("--kubeconfig", flags.servers.kubeconfig,
                      "Measure the API server of this kubeconfig's current context.")
         ->check(CLI::ExistingFile);
-    auto* versus = add_list(command, "--versus", flags.versus,
+    auto* versus = add_list(command, "--versus", flags.servers.versus,
                             "Also measure a second cluster: its endpoints, its kubeconfig, or the "
                             "directory of a local cluster.");
     const auto add = [&](const char* name, std::string& value, std::string_view like) {
         command->add_option(name, value, fmt::format("As {}, for the endpoints of --versus.", like))
             ->needs(versus);
     };
-    add("--versus-cacert", flags.versus_tls.ca, "--cacert");
-    add("--versus-cert", flags.versus_tls.certificate, "--cert");
-    add("--versus-key-file", flags.versus_tls.key, "--key-file");
-    add("--versus-user", flags.versus_user, "--user");
+    add("--versus-cacert", flags.servers.versus_tls.ca, "--cacert");
+    add("--versus-cert", flags.servers.versus_tls.certificate, "--cert");
+    add("--versus-key-file", flags.servers.versus_tls.key, "--key-file");
+    add("--versus-user", flags.servers.versus_user, "--user");
     command->add_option("--report", flags.report,
                         "Also write the results to this file, as an HTML page with charts.");
     command->add_flag("--keep", flags.keeps_keys, "Do not remove the keys or objects in the end.");

@@ -19,6 +19,23 @@ bool is_transient(const base::Error& error) {
     return error.code == base::Code::kUnavailable || error.code == base::Code::kDeadlineExceeded;
 }
 
+base::Result<Membership> members_at(const Target& target, const net::Endpoint& endpoint) {
+    return known_members(
+        target.only(endpoint).within(std::min(target.timeout, base::Millis(2000))));
+}
+
+// A member that is listed again, perhaps under another name, gets more requests, but is the same
+// process.
+Target each_member_once(const Target& target) {
+    Target out = target;
+    std::set<std::uint64_t> seen;
+    std::erase_if(out.endpoints, [&](const net::Endpoint& endpoint) {
+        const auto list = members_at(target, endpoint);
+        return list && !seen.insert(list->responder).second;
+    });
+    return out;
+}
+
 class Datastore final : public Subject {
   public:
     Datastore(Target target, Description description)
@@ -34,7 +51,7 @@ class Datastore final : public Subject {
         if (workload.needs_keys()) TRY_VOID(provide_keys(live, workload, pace));
         // A datastore that reaches its quota rejects all writes, until an operator has made room.
         keys_.bytes_left = std::min(space_of(live).left / 4, std::int64_t{256} << 20);
-        return run(live, workload, pace, title, metrics_pages(live));
+        return run(live, workload, pace, title, metrics_pages(each_member_once(live)));
     }
 
     base::Status clean_up() override {
@@ -71,9 +88,8 @@ class Datastore final : public Subject {
     // With a new token, because the last one may have expired.
     base::Result<Target> responding() const {
         Target live = target_;
-        const auto patience = std::min(target_.timeout, base::Millis(2000));
         std::erase_if(live.endpoints, [&](const net::Endpoint& endpoint) {
-            const auto list = known_members(target_.only(endpoint).within(patience));
+            const auto list = members_at(target_, endpoint);
             return !list && is_transient(list.error());
         });
         if (live.endpoints.empty()) live = target_;
@@ -162,8 +178,10 @@ base::Result<std::unique_ptr<Subject>> connect_datastore(const Target& target, s
     std::optional<Membership> first;
     std::optional<net::Endpoint> asked;
     std::vector<base::Error> silent;
+    std::set<std::uint64_t> responders;
     for (const net::Endpoint& endpoint : target.endpoints) {
         const auto list = known_members(target.only(endpoint));
+        if (list) responders.insert(list->responder);
         if (!list) {
             silent.push_back(list.error().with_context(endpoint.to_string()));
             if (!is_transient(list.error())) return silent.back();
@@ -184,7 +202,7 @@ base::Result<std::unique_ptr<Subject>> connect_datastore(const Target& target, s
     Description description{
         .name = name.empty() ? target.endpoints[0].to_string() : std::move(name),
         .members = first->nodes.size(),
-        .endpoints = target.endpoints.size(),
+        .reached_members = responders.size() + silent.size(),
         .has_tls = target.tls.has_value(),
         .version = status ? status->version() : "",
         .prefix = fmt::format("coxctl-bench/{:08x}/", std::uint32_t(base::entropy64()))};

@@ -6,6 +6,8 @@
 #include <deque>
 #include <future>
 
+#include "tools/coxctl/unoptimized.h"
+
 namespace tools::bench {
 namespace {
 
@@ -231,6 +233,10 @@ Measurement drive(const Pace& pace, const MakeSession& make_session,
         out.merge(worker.measurement());
     if (pace.rate == 0) out.add_held_back();
     return out;
+}
+
+bool is_generator_optimized() {
+    return kIsFileOptimized;
 }
 
 }  // namespace tools::bench

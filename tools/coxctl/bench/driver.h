@@ -2,6 +2,7 @@
 // The load generator. It decides when each operation is due, on threads of its own, and counts the
 // outcomes. What an operation is, and which servers it goes to, is up to a Session.
 
+#include <atomic>
 #include <functional>
 #include <memory>
 
@@ -59,6 +60,13 @@ class Session {
     virtual base::Awaitable<void> close() = 0;
 };
 
+// For what the sessions of all threads share.
+inline void raise_to(std::atomic<std::int64_t>* highest, std::int64_t value) {
+    for (auto last = highest->load();
+         last < value && !highest->compare_exchange_weak(last, value);) {
+    }
+}
+
 // Called once on each thread, which outlives the result.
 using MakeSession = std::function<std::unique_ptr<Session>(Thread&)>;
 
@@ -67,5 +75,7 @@ using MakeSession = std::function<std::unique_ptr<Session>(Thread&)>;
 // more seconds.
 Measurement drive(const Pace& pace, const MakeSession& make_session,
                   const std::function<bool(std::int64_t)>& on_progress);
+
+bool is_generator_optimized();
 
 }  // namespace tools::bench

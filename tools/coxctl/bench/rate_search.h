@@ -22,8 +22,6 @@ class RateSearch {
     }
     // The outcome of next().
     void note(double rate, bool holds) { (holds ? held_ : failed_) = rate; }
-    // The highest rate that has held, or 0.
-    double held() const { return held_; }
 
   private:
     static double rounded(double rate) {
@@ -32,7 +30,7 @@ class RateSearch {
     }
 
     double peak_;
-    double held_ = 0;
+    double held_ = 0;    // the highest, or 0
     double failed_ = 0;  // the lowest, or 0
 };
 

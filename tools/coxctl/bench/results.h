@@ -15,8 +15,8 @@ namespace tools::bench {
 // Of a datastore or an API server.
 struct Description {
     std::string name;
-    std::size_t members = 0;    // of a datastore
-    std::size_t endpoints = 0;  // likewise
+    std::size_t members = 0;          // of a datastore
+    std::size_t reached_members = 0;  // that the endpoints lead to
     bool has_tls = false;
     std::string version;  // as the server has sent it, so it may be any bytes
     std::string prefix;   // of the keys, or of the objects' names

@@ -117,9 +117,7 @@ class StoreOperations final : public Session {
         const std::int64_t revision = header.revision();
         if (const auto index = std::size_t(number - keys_.first); index < keys_.revisions.size())
             keys_.revisions[index] = revision;
-        for (auto last = keys_.last_put_revision.load();
-             last < revision && !keys_.last_put_revision.compare_exchange_weak(last, revision);) {
-        }
+        raise_to(&keys_.last_put_revision, revision);
     }
 
     // Whether the range has a key.

@@ -1,6 +1,5 @@
 #include "tools/coxctl/bench/subject.h"
 
-#include <algorithm>
 #include <cstdlib>
 
 #include "hosts/system/http_call.h"
@@ -59,8 +58,6 @@ std::optional<double> cpu_seconds_between(const Sample& before, const Sample& af
 std::vector<MetricsPage> metrics_pages(const Target& target) {
     std::vector<MetricsPage> out;
     for (const net::Endpoint& endpoint : target.endpoints) {
-        // One that is listed again gets more requests, but is the same process.
-        if (&*std::ranges::find(target.endpoints, endpoint) != &endpoint) continue;
         const std::string url =
             fmt::format("http{}://{}/metrics", target.tls ? "s" : "", endpoint.to_string());
         out.emplace_back([url, tls = target.tls] { return http_call(url, tls, kMetricsTimeout); });

@@ -6,8 +6,9 @@
 #include <algorithm>
 #include <array>
 #include <boost/algorithm/string/split.hpp>
-#include <charconv>
 #include <cmath>
+
+#include "base/ascii.h"
 
 namespace tools::bench {
 namespace {
@@ -113,12 +114,11 @@ base::Result<Mix> Mix::parse(std::string_view text) {
         if (std::ranges::count(weights, operation, &decltype(weights)::value_type::first) > 0)
             return base::invalid_argument(fmt::format("{} is given twice", name));
         const std::string_view digits = part.substr(std::min(name.size() + 1, part.size()));
-        std::uint32_t weight = 0;
-        const auto [end, error] = std::from_chars(digits.begin(), digits.end(), weight);
-        if (error != std::errc() || end != digits.end())
+        const auto weight = base::parse_number<std::uint32_t>(digits);
+        if (!weight)
             return base::invalid_argument(
                 fmt::format("{:?} needs a whole number as its weight, as in {}=90", part, name));
-        weights.emplace_back(operation, weight);
+        weights.emplace_back(operation, *weight);
     }
     Mix out(std::move(weights));
     if (out.total_ == 0) return base::invalid_argument("all weights are 0");

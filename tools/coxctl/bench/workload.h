@@ -65,6 +65,7 @@ struct Workload {
 
     // Whether its operations need keys that exist.
     bool needs_keys() const;
+    bool starts_pods() const { return mix.has(Operation::kRollout); }
 
     std::string name;
     Mix mix;

@@ -10,6 +10,7 @@
 #include "tools/coxctl/chaos/chaos.h"
 #include "tools/coxctl/commands.h"
 #include "tools/coxctl/store_client.h"
+#include "tools/coxctl/unoptimized.h"
 
 namespace tools {
 namespace {
@@ -104,6 +105,7 @@ base::Result<bool> run_chaos(const ChaosFlags& flags) {
         print_checks(report);
     if (!report.evidence.empty())
         say("The members' logs and the clients' operations are in {}.", report.evidence);
+    if (!kIsFileOptimized) say("{}", kUnoptimizedNote);
     return report.has_passed();
 }
 
