@@ -6,6 +6,7 @@
 #include <algorithm>
 
 #include "api/client/diagnostics/status_json.h"
+#include "base/cluster_version.h"
 #include "hosts/system/http_call.h"
 #include "kvstore/client/drained.h"
 
@@ -17,7 +18,9 @@ base::Result<base::ProcessStatus> fetch_process_status(const std::string& client
     TRY(const auto page,
         http_call(client_url + std::string(api::kProcessStatusPath), tls, timeout));
     if (page.status == 200) return api::parse_status_json(page.text());
-    if (page.status == 404) return base::unimplemented(std::string(kUnsupportedRelease));
+    // Releases before version 1 tell no version, so this is how they are refused.
+    if (page.status == 404)
+        return base::unimplemented(fmt::format("it {}", base::kTooOldForCluster));
     return base::unavailable(fmt::format("HTTP status {}", page.status));
 }
 

@@ -9,12 +9,8 @@
 
 namespace tools {
 
-inline constexpr std::string_view kUnsupportedRelease =
-    "it runs neither this release nor the previous one. Stop all control-plane nodes, install this "
-    "release on each, and start them";
-
-// The status of the process that serves `client_url`. It needs no quorum. Unimplemented, with
-// kUnsupportedRelease, if it serves none. Blocks for up to `timeout`.
+// The status of the process that serves `client_url`. It needs no quorum. Blocks for up to
+// `timeout`.
 base::Result<base::ProcessStatus> fetch_process_status(const std::string& client_url,
                                                        const std::optional<net::ClientTls>& tls,
                                                        base::Millis timeout);
