@@ -4,7 +4,7 @@ subdir('proto')
 sources = files(
   'auth/auth_state.cc', 'auth/calls.cc', 'auth/checks.cc', 'auth/key_ranges.cc', 'auth/tokens.cc', 'core/alarms.cc', 'core/auto_compactor.cc', 'core/lessor.cc',
   'core/member_checks.cc', 'core/shared_compaction.cc', 'core/shared_ranges.cc', 'core/watch_history.cc', 'core/watch_hub.cc', 'core/revision_reader.cc', 'mvcc/ballast.cc', 'mvcc/catalogue.cc', 'mvcc/db.cc',
-  'mvcc/db_checkpoint.cc', 'mvcc/erased_spans.cc', 'mvcc/table_checksums.cc', 'mvcc/table_loader.cc', 'mvcc/table_transfer.cc', 'mvcc/estimate.cc', 'mvcc/files.cc', 'mvcc/hash.cc', 'mvcc/merges.cc', 'mvcc/sorter.cc', 'mvcc/versions_in_order.cc', 'mvcc/key_counts.cc', 'mvcc/level.cc', 'mvcc/live_size.cc', 'mvcc/pacer.cc', 'mvcc/range_reader.cc', 'mvcc/reads.cc', 'mvcc/record.cc',
+  'mvcc/db_checkpoint.cc', 'mvcc/erased_spans.cc', 'mvcc/table_checksums.cc', 'mvcc/table_loader.cc', 'mvcc/table_transfer.cc', 'mvcc/estimate.cc', 'mvcc/files.cc', 'mvcc/hash.cc', 'mvcc/merges.cc', 'mvcc/sorter.cc', 'mvcc/versions_in_order.cc', 'mvcc/key_counts.cc', 'mvcc/key_index.cc', 'mvcc/level.cc', 'mvcc/live_size.cc', 'mvcc/pacer.cc', 'mvcc/range_reader.cc', 'mvcc/reads.cc', 'mvcc/record.cc',
   'mvcc/record_cursor.cc', 'mvcc/response_memory.cc', 'mvcc/rests.cc', 'mvcc/schema.cc', 'mvcc/snapshot.cc', 'mvcc/snapshot_parser.cc', 'mvcc/space.cc', 'mvcc/store.cc',
   'mvcc/system_env.cc', 'mvcc/tables_env.cc', 'mvcc/unfinished.cc', 'mvcc/validate.cc')
 kv_core_lib = static_library('kvstore_core', sources,

@@ -1,6 +1,6 @@
 # raft/core is pure: base and the standard library only.
 raft_core_sources = files(
-  'core/commits.cc', 'core/config.cc', 'core/core.cc', 'core/election.cc', 'core/lease.cc', 'core/log.cc', 'core/membership.cc', 'core/message.cc', 'core/priority.cc', 'core/space.cc', 'core/state.cc',
+  'core/commits.cc', 'core/config.cc', 'core/core.cc', 'core/deferral.cc', 'core/election.cc', 'core/lease.cc', 'core/log.cc', 'core/membership.cc', 'core/message.cc', 'core/priority.cc', 'core/space.cc', 'core/state.cc',
   'core/origin.cc', 'core/read.cc', 'core/repair.cc', 'core/replication.cc')
 raft_core_lib = static_library('raft_core', raft_core_sources,
   include_directories: inc_root, override_options: hot, dependencies: [base_dep])

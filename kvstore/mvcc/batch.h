@@ -1,5 +1,5 @@
 #pragma once
-// Database::Batch: what is not committed yet. Keys and values lie in an arena, which keeps its
+// Database::Batch: what LevelDB does not have yet. Keys and values lie in an arena, which keeps its
 // memory. Private to db.cc.
 
 #include <algorithm>
@@ -26,6 +26,7 @@ class Database::Batch {
     using Sorted = std::pmr::map<std::string_view, std::size_t>;
 
     void set(std::string_view key, std::optional<std::string_view> value) {
+        has_uncommitted_ = true;
         if (value) value = keep(*value);
         key = keep(key);
         if (const auto [it, is_new] = index_.try_emplace(key, entries_.size()); !is_new) {
@@ -42,6 +43,8 @@ class Database::Batch {
     }
     // In the order in which they were first written to.
     const std::vector<Entry>& entries() const { return entries_; }
+    // Entries for which it keeps memory.
+    std::size_t capacity() const { return entries_.capacity(); }
     // In the order of keys, for those who walk; kept so from then on.
     const Sorted& sorted() {
         if (sorted_ == nullptr) {
@@ -52,7 +55,15 @@ class Database::Batch {
         }
         return *sorted_;
     }
+    void mark_committed() {
+        has_uncommitted_ = false;
+        committed_bytes_ = bytes_;
+    }
+    bool has_uncommitted() const { return has_uncommitted_; }
+    std::size_t committed_bytes() const { return committed_bytes_; }
     void clear() {
+        has_uncommitted_ = false;
+        bytes_ = committed_bytes_ = 0;
         sorted_ = nullptr;
         index_.clear();
         entries_.clear();
@@ -62,6 +73,7 @@ class Database::Batch {
   private:
     std::string_view keep(std::string_view bytes) {
         if (bytes.empty()) return {};
+        bytes_ += bytes.size();
         auto* to = static_cast<char*>(arena_.allocate(bytes.size(), 1));
         std::copy(bytes.begin(), bytes.end(), to);
         return {to, bytes.size()};
@@ -73,6 +85,9 @@ class Database::Batch {
     std::vector<Entry> entries_;
     boost::unordered_flat_map<std::string_view, std::size_t, std::hash<std::string_view>> index_;
     Sorted* sorted_ = nullptr;
+    bool has_uncommitted_ = false;
+    std::size_t bytes_ = 0;  // in the arena
+    std::size_t committed_bytes_ = 0;
 };
 
 }  // namespace kvstore

@@ -16,6 +16,7 @@ class Database::LevelCursor final : public Cursor {
         options.snapshot = snapshot_.get();
         options.fill_cache = !long_walk;
         it_.reset(owner.level_->db().NewIterator(options));
+        check();  // it has opened the first level's tables
     }
     void seek(std::string_view key) override {
         step(key, [this] { it_->Seek(from_); });
@@ -38,13 +39,19 @@ class Database::LevelCursor final : public Cursor {
     // A seek among all levels takes a few hundred.
     static constexpr std::uint64_t kSlowComparisons = 2000;
 
+    // LevelDB's iterators step over what cannot be read: it must not look like nothing.
+    void check() const {
+        if (const auto status = it_->status(); !status.ok()) owner_.fail(to_error(status, "read"));
+    }
+
     template <class Move>
     void step(std::string_view from, const Move& move) {
         from_ = from;
         const std::uint64_t before = KeyOrder::comparisons;
+        const std::uint64_t reads = TablesEnv::own_table_reads;
         move();
-        // LevelDB's iterators step over a block that cannot be read: it must not look like nothing.
-        if (const auto status = it_->status(); !status.ok()) owner_.fail(to_error(status, "read"));
+        // The status costs more than a step within a block.
+        if (reads != TablesEnv::own_table_reads || !valid()) check();
         if (const std::uint64_t cost = KeyOrder::comparisons - before; cost >= kSlowComparisons)
             owner_.note_slow_step(from_, valid() ? std::optional(key()) : std::nullopt, cost);
     }

@@ -6,7 +6,6 @@
 #include <algorithm>
 #include <chrono>
 #include <cstdlib>
-#include <ranges>
 #include <thread>
 #include <utility>
 
@@ -26,6 +25,9 @@ namespace {
 // What a batch on its way to LevelDB may keep for the next one.
 constexpr std::size_t kKeptBytes = 4 << 20;
 constexpr std::size_t kKeptEntries = 100'000;
+
+// Of lazy commits. Larger ones save little more, and keep the loop for milliseconds.
+constexpr std::size_t kBatchesPerMemtable = 64;
 
 // So much is written without a look at how LevelDB keeps up.
 constexpr std::size_t kPacedBytes = 1 << 20;
@@ -60,6 +62,7 @@ base::Result<std::unique_ptr<Database>> Database::open(const Options& options) {
 }
 
 std::unique_ptr<Database> Database::fork() const {
+    hand_over();
     std::unique_ptr<Database> out(new Database(level_));
     out->on_failure = on_failure;
     out->pinned_ = pinned_;
@@ -76,6 +79,7 @@ KeyCounts& Database::key_counts() const {
 }
 
 void Database::freeze() {
+    hand_over();
     pinned_ = snapshot();
 }
 
@@ -95,7 +99,7 @@ std::optional<std::string> Database::get(std::string_view key) const {
     return recent_->get(key, level_->writes, [&] { return get(key, nullptr); });
 }
 
-std::optional<std::string> Database::get_uncommitted(std::string_view key) const {
+std::optional<std::string> Database::get_in_batch(std::string_view key) const {
     const auto* written = batch_ ? batch_->find(key) : nullptr;
     return written != nullptr ? written->get() : std::nullopt;
 }
@@ -116,6 +120,7 @@ bool Database::is_known_vacant(std::string_view first, std::string_view last) {
 
 Database::Snapshot Database::snapshot() const {
     if (pinned_) return pinned_;
+    if (!has_uncommitted()) hand_over();
     const std::uint64_t writes = level_->writes;
     ++(*level_->snapshots.lock())[writes];
     return {level_->db().GetSnapshot(), [level = level_, writes](const leveldb::Snapshot* taken) {
@@ -152,7 +157,7 @@ void Database::erase(std::string_view key) {
 }
 
 bool Database::has_uncommitted() const {
-    return batch_ && !batch_->entries().empty();
+    return batch_ && batch_->has_uncommitted();
 }
 
 void Database::write_in_slices() {
@@ -177,7 +182,7 @@ namespace {
 base::Histogram& commit_seconds() {
     static base::Histogram& h = base::metrics().histogram(
         "etcd_disk_backend_commit_duration_seconds",
-        "Latency of writing one applied batch to LevelDB, without fsync, in seconds.",
+        "Latency of writing a batch of applied entries to LevelDB, without fsync, in seconds.",
         {0.00001, 0.000025, 0.00005, 0.0001, 0.00025, 0.0005, 0.001, 0.002, 0.004, 0.008,
          0.016,   0.032,    0.064,   0.128,  0.256,   0.512,  1.024, 2.048, 4.096, 8.192});
     return h;
@@ -186,35 +191,46 @@ base::Histogram& commit_seconds() {
 
 void Database::commit() {
     if (in_slices_) return write_out();
-    if (!has_uncommitted()) return;
+    if (!batch_) return;
+    batch_->mark_committed();
+    hand_over();
+    if (batch_->capacity() > kKeptEntries) batch_.reset();
+}
+
+// The memtable is a skip list, where a large, sorted batch takes far fewer cache misses.
+void Database::commit_lazily() {
+    CHECK(!pinned_);
+    batch().mark_committed();
+    ++level_->commits;
+    if (batch_->committed_bytes() >= level_->options.write_buffer_bytes / kBatchesPerMemtable)
+        commit();
+}
+
+void Database::hand_over() const {
+    if (!batch_ || batch_->committed_bytes() == 0) return;
+    CHECK(!has_uncommitted());
     const auto began = std::chrono::steady_clock::now();
-    const auto add_if = [this](auto is_wanted) {
-        for (const auto& [key, value] : std::views::reverse(batch_->entries())) {
-            if (!is_wanted(key)) continue;
-            recent_->update(key, value);
-            if (value)
-                out_->Put(slice(key), slice(*value));
-            else
-                out_->Delete(slice(key));
-        }
-    };
-    // By record type and newest first, neighboring keys take the same path through the memtable.
-    add_if([](std::string_view key) { return key.starts_with(schema::kCurrent); });
-    add_if([](std::string_view key) { return key.starts_with(schema::kRevision); });
-    add_if([](std::string_view key) {
-        return !key.starts_with(schema::kCurrent) && !key.starts_with(schema::kRevision);
+    std::vector<Batch::Entry> entries = batch_->entries();
+    const KeyOrder order;
+    // Downwards, a new key lands in front of the last one, on the path that led there.
+    std::ranges::sort(entries, [&](const Batch::Entry& a, const Batch::Entry& b) {
+        return order.Compare(slice(a.key), slice(b.key)) > 0;
     });
-    if (batch_->entries().size() <= kKeptEntries)
-        batch_->clear();
-    else
-        batch_.reset();
+    for (const auto& [key, value] : entries) {
+        recent_->update(key, value);
+        if (value)
+            out_->Put(slice(key), slice(*value));
+        else
+            out_->Delete(slice(key));
+    }
+    batch_->clear();
     write_out();
     recent_->wrote();
     commit_seconds().observe(
         std::chrono::duration<double>(std::chrono::steady_clock::now() - began).count());
 }
 
-void Database::write_out() {
+void Database::write_out() const {
     level_->before_waiting();
     // With the erasures that it describes, so that a crash keeps both or neither. The simulator
     // merges nothing, and compares all records of its members.
@@ -225,6 +241,7 @@ void Database::write_out() {
     if (!status.ok()) fail(to_error(status, "write"));
     // Not earlier, or another front could remember what this write has replaced.
     ++level_->writes;
+    ++level_->commits;
     if (out_->ApproximateSize() <= kKeptBytes)
         out_->Clear();
     else
@@ -255,6 +272,11 @@ void Database::make_room(std::chrono::milliseconds pause) const {
 }
 
 base::Status Database::sync() {
+    hand_over();
+    return sync_handed_over();
+}
+
+base::Status Database::sync_handed_over() const {
     if (base::planted(base::PlantedBug::kCompactUnsynced)) return {};
     // It would wait for the disk, and nobody could tell it to stop.
     constexpr std::uint64_t kLittle = 1 << 20;
@@ -272,6 +294,7 @@ std::unique_ptr<Cursor> Database::cursor() const {
 }
 
 std::unique_ptr<Cursor> Database::snapshot_cursor() const {
+    hand_over();
     return std::make_unique<LevelCursor>(*this, snapshot(), true);
 }
 
@@ -279,12 +302,16 @@ const std::string& Database::directory() const {
     return level_->options.directory;
 }
 
+std::int64_t Database::approximate_size() const {
+    return static_cast<std::int64_t>(level_->size() + (batch_ ? batch_->committed_bytes() : 0));
+}
+
 std::uint64_t Database::memtable_bytes() const {
     return level_->memory();
 }
 
 Rests Database::rests() const {
-    return {[level = level_, then = level_->writes.load()]() mutable {
+    return {[level = level_, then = level_->commits.load()]() mutable {
                 return level->written_since(&then);
             },
             [level = level_](Rests::Micros time) {

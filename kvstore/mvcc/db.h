@@ -77,9 +77,9 @@ class Database {
     std::function<void(const base::Error&)> on_failure;
 
     std::optional<std::string> get(std::string_view key) const;
-    // Reads only the batch.
-    std::optional<std::string> get_uncommitted(std::string_view key) const;
-    // True only if [first, last] contains no committed key. May return false without checking.
+    // Reads only the batch, which may have committed keys too.
+    std::optional<std::string> get_in_batch(std::string_view key) const;
+    // True only if [first, last] contains no key outside the batch. May return false without checking.
     bool is_known_vacant(std::string_view first, std::string_view last);
     void put(std::string_view key, std::string_view value);
     void erase(std::string_view key);
@@ -92,10 +92,18 @@ class Database {
 
     // Everything put and erased since the last commit, in one atomic LevelDB write.
     void commit();
+    // The same, but it may stay in the batch, to be written together with later ones. A cursor, a
+    // fork, freeze() and sync() hand it over, so only cursor() may come between a write and its
+    // commit. What other threads do with this Database lacks it until then.
+    void commit_lazily();
+    // Hands LevelDB what commit_lazily() has kept.
+    void hand_over() const;
     bool has_uncommitted() const;
-    // Makes all that was committed durable: LevelDB writes its memtable out. Blocks on the disk;
-    // any thread. ResourceExhausted: there is no room for that; nothing is lost.
+    // Makes all that was committed durable: LevelDB writes its memtable out. Blocks on the disk.
+    // ResourceExhausted: there is no room for that; nothing is lost.
     base::Status sync();
+    // The same for what has been handed over. Any thread.
+    base::Status sync_handed_over() const;
 
     // What a crash would leave now, with tables that stay however this goes on.
     struct Checkpoint {
@@ -163,7 +171,7 @@ class Database {
     const std::string& directory() const;
     // Bytes in the memtables.
     std::uint64_t memtable_bytes() const;
-    // Bytes on disk, about.
+    // Bytes on disk, about, with what is committed and not there yet.
     std::int64_t approximate_size() const;
     // So many would be left by a defragmentation: walks through all that can be read, and makes
     // tables of it that are written nowhere. Blocks for seconds; any thread, with rests while
@@ -183,7 +191,7 @@ class Database {
     Snapshot snapshot() const;
     std::optional<std::string> get(std::string_view key, const leveldb::Snapshot* snapshot) const;
     Batch& batch();
-    void write_out();
+    void write_out() const;
     // Erasures, and the cost of a cursor's step to `to`, tell what is worth merging.
     void sample_erasure(std::string_view key);
     void note_slow_step(std::string_view from, std::optional<std::string_view> to,
@@ -198,7 +206,7 @@ class Database {
     std::minstd_rand sampler_;
     std::chrono::steady_clock::time_point probes_from_;  // for is_known_vacant()
     Pacer pacer_;
-    std::size_t unpaced_bytes_ = 0;             // written since it was last asked
+    mutable std::size_t unpaced_bytes_ = 0;     // written since it was last asked
     bool paused_ = false;                       // by what it then answered
     std::unique_ptr<leveldb::WriteBatch> out_;  // on its way to LevelDB; keeps its memory
 };

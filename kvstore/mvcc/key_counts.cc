@@ -49,7 +49,7 @@ std::string separator(std::string_view before, std::string_view key) {
 
 // Inside a command, the newest revision has changes but is not recorded yet.
 bool is_in_command(const Database& db, std::int64_t recorded) {
-    return db.get_uncommitted(schema::revision_key(recorded + 1)).has_value();
+    return db.get_in_batch(schema::revision_key(recorded + 1)).has_value();
 }
 
 }  // namespace

@@ -73,7 +73,7 @@ class Database::Level {
     bool memory_is_full() const;
     // Somebody wrote since it was last asked with this.
     bool written_since(std::uint64_t* writes_then) const {
-        const std::uint64_t now = writes.load();
+        const std::uint64_t now = commits.load();
         return std::exchange(*writes_then, now) != now;
     }
     // Of the memtables.
@@ -94,6 +94,7 @@ class Database::Level {
 
     const Options options;
     std::atomic<std::uint64_t> writes = 0;
+    std::atomic<std::uint64_t> commits = 0;  // rises with `writes`, and with each lazy commit
     std::function<void()> when_closed;
     KeyCounts key_counts;
     base::Guarded<ErasedSpans> erased;

@@ -159,11 +159,30 @@ base::Status MvccStore::check_revision(std::int64_t revision) const {
     return {};
 }
 
+void MvccStore::index_keys(int budget) {
+    if (index_.capacity() == 0) index_ = KeyIndex(index_bytes_);
+    if (!index_.uncovered()) return;
+    if (keys_ > index_.capacity()) return index_.finish(false);
+    if (db_->may_be_slow(schema::current_key(*index_.uncovered()))) return;
+    KeyCursor at(*db_, {.begin = *index_.uncovered(), .unbounded = true});
+    at.seek_to_first();
+    for (; budget > 0 && at.valid(); --budget, at.next())
+        index_.cover(at.key());
+    if (!at.valid()) index_.finish(true);
+}
+
+std::optional<std::string> MvccStore::head(std::string_view key) const {
+    if (index_.guess(key).is_absent) return std::nullopt;
+    return db_->get(schema::current_key(key));
+}
+
 std::optional<std::string> MvccStore::record(std::string_view key, std::int64_t revision) const {
     if (is_newest(revision)) {
-        const auto head = db_->get(schema::current_key(key));
-        if (!head) return std::nullopt;
-        const std::int64_t newest = parse_or_die(*head).mod_revision;
+        if (const std::int64_t guess = index_.guess(key).revision; guess != 0)
+            if (auto bytes = version(key, guess); !bytes.empty()) return bytes;
+        const auto found = head(key);
+        if (!found) return std::nullopt;
+        const std::int64_t newest = parse_or_die(*found).mod_revision;
         auto bytes = version(key, newest);
         CHECK(!bytes.empty(), "the record of revision {} is missing", newest);
         return bytes;
@@ -201,7 +220,7 @@ void MvccStore::visit_heads(
     const auto interval = KeyInterval::of(key, range_end);
     if (interval.empty()) return;
     if (interval.single) {
-        if (const auto found = db_->get(schema::current_key(key))) f(key, *found);
+        if (const auto found = head(key)) f(key, *found);
         return;
     }
     KeyCursor at(*db_, interval);

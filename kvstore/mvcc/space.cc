@@ -66,10 +66,6 @@ void Database::lose_patience() const {
     level_->env().lose_patience();
 }
 
-std::int64_t Database::approximate_size() const {
-    return static_cast<std::int64_t>(level_->size());
-}
-
 std::int64_t Database::measure_live() const {
     const leveldb::Options tables = level_->table_options();
     leveldb::ReadOptions reads;

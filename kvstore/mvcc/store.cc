@@ -38,7 +38,7 @@ LeaseRecord lease_record(const Database& db, std::int64_t id) {
 
 }  // namespace
 
-MvccStore::MvccStore(Database& db) {
+MvccStore::MvccStore(Database& db, std::size_t index_bytes) : index_bytes_(index_bytes) {
     rebind(db);
 }
 
@@ -56,6 +56,7 @@ void MvccStore::rebind(Database& db) {
     compacted_ = span.compacted;
     scrubbed_ = load_i64(db, schema::kMetaScrubbed, 0);
     keys_ = load_i64(db, schema::kMetaKeys, 0);
+    index_ = KeyIndex();
 }
 
 // One writing command: all its changes share one main revision, the sub-revision counts them.
@@ -202,7 +203,7 @@ class MvccStore::Writer {
         Newest out;
         out.at = schema::current_key(key);
         const bool is_vacant = vacant_ && vacant_->min <= key && key <= vacant_->max;
-        out.head = is_vacant ? store_.db_->get_uncommitted(out.at) : store_.db_->get(out.at);
+        out.head = is_vacant ? store_.db_->get_in_batch(out.at) : store_.head(key);
         if (out.head) out.record = parse(*out.head);
         return out;
     }
@@ -219,6 +220,7 @@ class MvccStore::Writer {
         store_.db_->put(schema::version_key(record.key, revision_), record.apart ? head : bytes);
         if (record.apart) store_.db_->put(schema::large_key(record.key, revision_), bytes);
         store_.db_->put(old.at, head);
+        store_.index_.note_put(record.key, revision_, !old.head);
         if (!old.head) ++new_keys_;
         note({false, old.record.mod_revision, record.key, old.record.apart});
         if (events_)
@@ -241,6 +243,7 @@ class MvccStore::Writer {
         store_.db_->erase(schema::current_key(key));
         store_.db_->put(schema::version_key(key, revision_), "");
         if (head.lease != 0) store_.db_->erase(schema::attached_key(head.lease, key));
+        store_.index_.note_deletion(key);
         --new_keys_;
         note({true, head.mod_revision, key, head.apart});
         if (events_)
@@ -277,8 +280,7 @@ base::Status MvccStore::check_lease(const pb::PutRequest& request) const {
 }
 
 base::Status MvccStore::check_replaced(const pb::PutRequest& request) const {
-    if ((request.ignore_value() || request.ignore_lease()) &&
-        !db_->get(schema::current_key(request.key())))
+    if ((request.ignore_value() || request.ignore_lease()) && !head(request.key()))
         return errors::key_not_found();
     return {};
 }

@@ -13,6 +13,7 @@
 #include "base/result.h"
 #include "kvstore/mvcc/db.h"
 #include "kvstore/mvcc/event.h"
+#include "kvstore/mvcc/key_index.h"
 #include "kvstore/mvcc/schema.h"
 
 namespace etcdserverpb {
@@ -58,11 +59,15 @@ bool is_serializable(const etcdserverpb::TxnRequest& request);
 
 class MvccStore {
   public:
-    // Reads where the store stands from the database, which it uses and does not own.
-    explicit MvccStore(Database& db);
+    // Reads where the store stands from the database, which it uses and does not own. With
+    // `index_bytes` for a KeyIndex, whoever else writes to the database must call rebind().
+    explicit MvccStore(Database& db, std::size_t index_bytes = 0);
     // Goes on with another database (a snapshot was installed), or with this one where a fork of it
     // was written to.
     void rebind(Database& db);
+
+    // Adds up to so many further keys to the index, which is empty after rebind().
+    void index_keys(int budget = 8192);
 
     // What revision() and compacted_revision() of a store on `db` would return. Any thread that may
     // read `db`.
@@ -198,6 +203,8 @@ class MvccStore {
     // answers false.
     void visit(std::string_view key, std::string_view range_end, std::int64_t revision,
                const std::function<bool(std::string_view record)>& visit) const;
+    // The head of a live key.
+    std::optional<std::string> head(std::string_view key) const;
     // Its live keys and the newest records without key and value.
     void visit_heads(
         std::string_view key, std::string_view range_end,
@@ -219,6 +226,8 @@ class MvccStore {
                              ResponseBudget* budget, etcdserverpb::TxnResponse* response) const;
 
     Database* db_ = nullptr;
+    std::size_t index_bytes_;
+    KeyIndex index_;
     std::int64_t revision_ = 1;
     std::int64_t compacted_ = 0;
     std::int64_t intact_ = 0;

@@ -34,6 +34,19 @@ class Contents final : public leveldb::SequentialFile {
     std::size_t at_ = 0;
 };
 
+class CountedInput final : public leveldb::RandomAccessFile {
+  public:
+    explicit CountedInput(leveldb::RandomAccessFile* file) : file_(file) {}
+    leveldb::Status Read(std::uint64_t offset, std::size_t n, leveldb::Slice* out,
+                         char* scratch) const override {
+        ++TablesEnv::own_table_reads;
+        return file_->Read(offset, n, out, scratch);
+    }
+
+  private:
+    const std::unique_ptr<leveldb::RandomAccessFile> file_;
+};
+
 class NoLog final : public leveldb::WritableFile {
   public:
     leveldb::Status Append(const leveldb::Slice& /*data*/) override { return {}; }
@@ -118,6 +131,14 @@ leveldb::Status TablesEnv::NewWritableFile(const std::string& name, leveldb::Wri
     memtable_is_full_ = true;
     release(std::move(lock));
     return {};
+}
+
+leveldb::Status TablesEnv::NewRandomAccessFile(const std::string& name,
+                                               leveldb::RandomAccessFile** out) {
+    ++own_table_reads;
+    auto status = target()->NewRandomAccessFile(name, out);
+    if (status.ok()) *out = new CountedInput(*out);
+    return status;
 }
 
 leveldb::Status TablesEnv::RemoveFile(const std::string& name) {

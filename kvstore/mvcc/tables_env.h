@@ -38,6 +38,8 @@ class TablesEnv final : public leveldb::EnvWrapper {
     leveldb::Status NewWritableFile(const std::string& name, leveldb::WritableFile** out) override;
     leveldb::Status NewSequentialFile(const std::string& name,
                                       leveldb::SequentialFile** out) override;
+    leveldb::Status NewRandomAccessFile(const std::string& name,
+                                        leveldb::RandomAccessFile** out) override;
     leveldb::Status RemoveFile(const std::string& name) override;
     void Schedule(void (*function)(void*), void* argument) override;
 
@@ -55,6 +57,8 @@ class TablesEnv final : public leveldb::EnvWrapper {
     void keep_tables(bool keeps) { keeps_tables_ = keeps; }
     // How often LevelDB has switched to a new memtable in a call of the calling thread.
     static std::uint64_t own_memtable_switches();
+    // How often the calling thread has opened or read a table. Only that can make a read fail.
+    static inline thread_local std::uint64_t own_table_reads = 0;
 
     // Both are asked on LevelDB's thread, and may ask LevelDB.
     struct Policy {

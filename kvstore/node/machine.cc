@@ -175,7 +175,7 @@ base::Status Machine::load() {
     if (store_) {
         store_->rebind(*db_);
     } else {
-        store_ = std::make_unique<MvccStore>(*db_);
+        store_ = std::make_unique<MvccStore>(*db_, options_.key_index_bytes);
         store_->on_events = [this](RevisionEventsPtr events) {
             events_.push_back(std::move(events));
         };
@@ -185,6 +185,7 @@ base::Status Machine::load() {
  hub_->max_revision_bytes = hub_->max_plain_revision_bytes / 4;
     }
     TRY_VOID(undo_unfinished(*db_, store_->revision()));
+    store_->index_keys();
     if (!alarms_.decode(db_->get(schema::kMetaAlarms).value_or("")))
         return base::data_loss("the database's alarm list is corrupt");
     lessor_.clear();
@@ -350,6 +351,7 @@ bool Machine::has_room() {
 
 void Machine::await_room(base::UniqueFunction<void()> done) {
     CHECK(!busy_ && !db_->has_uncommitted());
+    db_->hand_over();  // or a range would, and wait behind make_room()
     busy_ = true;
     in_background(
         Lane::kApply, [db = db_, pause = pause_] { db->make_room(pause); },
@@ -442,7 +444,7 @@ void Machine::end_of_batch(raft::Position upto) {
         (void)db_->sync();
     }
     db_->put(schema::kMetaApplied, encoded(upto));
-    db_->commit();
+    db_->commit_lazily();
     applied_ = upto;
     std::vector<RevisionEventsPtr> events;
     events.swap(events_);
@@ -451,9 +453,10 @@ void Machine::end_of_batch(raft::Position upto) {
 
 void Machine::sync(base::UniqueFunction<void(base::Result<raft::Position>)> done) {
     drop_incoming();
+    db_->hand_over();
     auto status = std::make_shared<base::Status>();
     in_background(
-        Lane::kApply, [db = db_, status] { *status = db->sync(); },
+        Lane::kApply, [db = db_, status] { *status = db->sync_handed_over(); },
         [db = db_, status, position = applied_, d = std::move(done)]() mutable {
             if (*status) return d(position);
             // What is on disk is unknown now, and another sync would not tell.

@@ -77,6 +77,7 @@ class Machine final : public StateMachine {
         std::function<void(const base::Error&)> on_failure;
         // Commands that change or read more keys are carried out in the background.
         std::size_t long_command_keys = 1000;
+        std::size_t key_index_bytes = 4 << 20;  // enough for 500,000 keys
         // Of response_memory(). 0: a quarter of what the process may use.
         std::size_t response_bytes = 0;
     };

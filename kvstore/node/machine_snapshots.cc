@@ -96,9 +96,10 @@ void Machine::prepare_snapshot(OnSnapshot done) {
     const auto reading = [this, alive = std::weak_ptr(alive_)](auto work, auto then) {
         if (!alive.expired()) in_background(Lane::kRead, std::move(work), std::move(then));
     };
+    db_->hand_over();
     const auto prepare = [db = db_, &files = files(), reading,
                           path = directory_.checkpoint_path()]() -> Prepared {
-        TRY_VOID(db->sync());
+        TRY_VOID(db->sync_handed_over());
         auto checkpoint = db->checkpoint(path);
         const auto position = checkpoint ? decode_applied(checkpoint->applied) : checkpoint.error();
         if (position)

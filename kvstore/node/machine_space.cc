@@ -139,7 +139,7 @@ void Machine::trim_memtable() {
     trims_from_ms_ = INT64_MAX;
     // It may wait for a compaction, which must not hold up applies. The next write reports errors.
     in_background(
-        Lane::kLong, [db = db_] { (void)db->sync(); },
+        Lane::kLong, [db = db_] { (void)db->sync_handed_over(); },
         [this, alive = std::weak_ptr(alive_)] {
             if (alive.expired()) return;
             trims_from_ms_ = now_ms() + kPeriodMs;

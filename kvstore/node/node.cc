@@ -31,6 +31,8 @@ constexpr std::int64_t kSlowReadMs = 500;
 // What a range may read at once where everybody waits for it.
 constexpr std::int64_t kRecordsOnLoop = 128;
 static_assert(kRecordsOnLoop <= KeyCounts::kKeysPerMark, "a later step may count a whole range");
+// The same for a range that counts nothing.
+constexpr std::int64_t kKeptRecordsOnLoop = 1024;
 
 std::optional<Lane> lane_if(bool reads_ranges) {
     return reads_ranges ? std::optional(Lane::kRead) : std::nullopt;
@@ -210,7 +212,8 @@ void Node::read_interval(const pb::RangeRequest& request, SharedRanges::Taker ta
     RangeReader::Options options = reader_options(request, store);
     options.budget = std::make_shared<ResponseBudget>(memory);
     auto reader = std::make_shared<RangeReader>(machine_.shared_database(), std::move(options));
-    if (!store.may_be_slow(request) && !reader->step(kRecordsOnLoop))
+    const bool counts = request.limit() > 0 || request.count_only();
+    if (!store.may_be_slow(request) && !reader->step(counts ? kRecordsOnLoop : kKeptRecordsOnLoop))
         return taker(body_of(*reader, *memory));
     const std::string question = question_of(request, store);
     if (shared_ranges_.join(question, std::move(taker))) return;
@@ -377,6 +380,8 @@ void Node::tick() {
     if (machine_.hub().behind() > 0) pump();
     used_bytes_ = options_.quota_bytes > 0 ? machine_.database().approximate_size() : 0;
     auto_compact();
+    machine_.database().hand_over();
+    machine_.store().index_keys();
     machine_.trim_memtable();
     machine_.merge_erased(/*at_once=*/false);
     // A compaction that another member was asked for is this one's, too.

@@ -143,6 +143,7 @@ void Node::flush(Done<pb::ResponseHeader> done) {
 }
 
 void Node::defragment(Done<pb::DefragmentResponse> done) {
+    machine_.database().hand_over();
     defragmenting_.push_back(std::move(done));
     if (defragmenting_.size() > 1) return;
     // Without a leader or free space, the waits below might never end.

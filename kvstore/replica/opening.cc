@@ -181,7 +181,7 @@ void Replica::Impl::restart_log(raft::WalRecovered* recovered, raft::Config conf
 void Replica::Impl::ready() {
     if (--opening_writes > 0) return;
     started = true;
-    ticked_at = wakes_at = now();
+    ticked_at = ticks_at = now();
     pump();
 }
 

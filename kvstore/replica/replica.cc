@@ -268,7 +268,8 @@ void Replica::Impl::on_message(raft::Message message) {
                  "because a disk was rolled back; the side without a quorum will fetch the other's data",
                  from);
     }
-    pump();
+    // All messages of one turn share a write to the log, a batch and an acknowledgment.
+    schedule_flush();
 }
 
 void Replica::Impl::on_unreachable(NodeId peer) {

@@ -176,10 +176,11 @@ struct Replica::Impl final : raft::PeerHandler {
     bool aside = false;                        // one of them is, off the loop, or waits for room
     base::UniqueFunction<void()> after_aside;  // a snapshot waits to be installed
     raft::Term applied_term;
-    raft::Term snapshot_term;  // of the last snapshot installed since the start
     std::uint64_t ticks = 0;
     base::Millis ticked_at{0};
-    base::Millis wakes_at{0};
+    base::Millis ticks_at{0};  // the first tick that can change something
+    std::optional<base::Millis> defers_until;  // the end of Core::is_deferring()
+    std::optional<base::Millis> wakes_at;      // while the timer is set
     raft::NodeId known_leader;
     raft::Term known_term;
     std::pair<bool, raft::Term> announced{false, raft::Term(0)};

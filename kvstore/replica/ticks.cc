@@ -11,6 +11,8 @@ namespace {
 
 // The precision of deadlines on an idle member.
 constexpr base::Millis kMaxSleep{1000};
+// With the timer's precision, no message waits for over 5 ms.
+constexpr base::Millis kDeferral{4};
 constexpr base::Millis kMeasurement{100};
 constexpr base::Millis kHousekeeping{1000};
 
@@ -18,8 +20,10 @@ constexpr base::Millis kHousekeeping{1000};
 
 void Replica::Impl::advance(base::Millis time) {
     if (!started || stopping) return;
+    if (defers_until && time >= *defers_until) core->end_deferral();
+    if (!core->is_deferring()) defers_until.reset();
     // Time that the process overslept does not count: it could not hear its peers meanwhile.
-    const std::int64_t due = (std::min(time, wakes_at) - ticked_at) / options.tick;
+    const std::int64_t due = (std::min(time, ticks_at) - ticked_at) / options.tick;
     if (due <= 0) return;
     ticked_at += due * options.tick;
     if (time - ticked_at >= options.tick) ticked_at = time;
@@ -50,11 +54,15 @@ void Replica::Impl::plan_wake_up() {
     const bool retries = proposals.has_unsent() || !changes.empty();
     const std::uint32_t idle = retries ? 1 : std::min(core->idle_ticks(), ticks_of(kMaxSleep));
     const base::Millis wanted = ticked_at + idle * options.tick;
-    if (wakes_at > ticked_at && wakes_at <= wanted) return;
-    wakes_at = wanted;
+    if (ticks_at <= ticked_at || ticks_at > wanted) ticks_at = wanted;
+    if (core->is_deferring() && !defers_until) defers_until = now() + kDeferral;
+    const base::Millis next = core->has_deferred() ? std::min(ticks_at, *defers_until) : ticks_at;
+    if (wakes_at && *wakes_at <= next) return;
+    wakes_at = next;
     env.clock->cancel();
-    env.clock->every(std::max(wanted - now(), base::Millis(1)), [this] {
-        advance(std::max(now(), wakes_at));
+    env.clock->every(std::max(next - now(), base::Millis(1)), [this, next] {
+        wakes_at.reset();
+        advance(std::max(now(), next));
         pump();
     });
 }

@@ -27,20 +27,10 @@ constexpr std::size_t kMaxHeldBytes = 16 << 20;
 constexpr std::size_t kShareBytes = 4 << 10;
 constexpr std::size_t kFlushBytes = 64 << 10;
 
-// Field numbers of etcdserverpb.WatchResponse and mvccpb.Event as wire tags.
-constexpr char kHeaderTag = 1 << 3 | 2;
+// Wire tags of etcdserverpb.WatchResponse and mvccpb.Event.
 constexpr char kWatchIdTag = 2 << 3;
 constexpr char kFragmentTag = 7 << 3;
-constexpr char kEventsTag = 11 << 3 | 2;
 constexpr char kTypeTag = 1 << 3;
-constexpr char kKvTag = 2 << 3 | 2;
-constexpr char kPrevKvTag = 3 << 3 | 2;
-
-void append_field(std::string* out, char tag, std::string_view bytes) {
-    out->push_back(tag);
-    base::append_varint(out, bytes.size());
-    out->append(bytes);
-}
 
 // An mvccpb.Event from what is stored, without a message object.
 void append_event(std::string* out, const Event& event, bool previous) {
@@ -50,9 +40,10 @@ void append_event(std::string* out, const Event& event, bool previous) {
         body.push_back(kTypeTag);
         body.push_back(1);
     }
-    append_field(&body, kKvTag, event.record);
-    if (previous && !event.previous.empty()) append_field(&body, kPrevKvTag, event.previous);
-    append_field(out, kEventsTag, body);
+    base::append_field(&body, mvccpb::Event::kKvFieldNumber, event.record);
+    if (previous && !event.previous.empty())
+        base::append_field(&body, mvccpb::Event::kPrevKvFieldNumber, event.previous);
+    base::append_field(out, pb::WatchResponse::kEventsFieldNumber, body);
 }
 
 // At least that of all append_event() of the batch.
@@ -389,7 +380,7 @@ class WatchSession final : public WatchSink, public std::enable_shared_from_this
                      bool fragment) {
         const std::size_t begin = buffer_.size();
         buffer_.append(net::kGrpcPrefix, '\0');
-        append_field(&buffer_, kHeaderTag, header_of(revision));
+        base::append_field(&buffer_, pb::WatchResponse::kHeaderFieldNumber, header_of(revision));
         if (id != 0) {
             buffer_.push_back(kWatchIdTag);
             base::append_varint(&buffer_, static_cast<std::uint64_t>(id));

@@ -7,8 +7,8 @@
 // Durability is asynchronous. Effects that must be written carry a ticket; the driver writes them
 // in the order of the tickets and calls storage_done() for each once it is on disk. The core itself
 // keeps back the messages that may only leave after that (acknowledgements, votes) and counts its
-// own disk for a commit only then. All other messages leave at once, so that followers write while
-// the leader does.
+// own disk for a commit only then. No other message waits for the disk, so that followers write
+// while the leader does.
 //
 // Messages from peers are never trusted: what makes no sense is dropped and counted.
 //
@@ -201,6 +201,8 @@ class Core {
     // Ends lacks_state(): the state machine holds a snapshot at `index`, which is committed and
     // durable in this log.
     void state_restored(Index index);
+    // Ends is_deferring(), and sends what has waited. The next tick does so too.
+    void end_deferral();
     // Drops the log up to `index`, which is applied and durable.
     void compact(Index index);
 
@@ -210,6 +212,12 @@ class Core {
     // Until the next input, the driver may collect this many ticks and deliver them together. At
     // least 1.
     std::uint32_t idle_ticks() const;
+
+    // Since a proposal, the leader sends only what a client waits for (raft/core/deferral.cc). The
+    // driver calls end_deferral() a few milliseconds later. Unless has_deferred(), that may wait
+    // for the next input.
+    bool is_deferring() const { return lead_.is_deferring; }
+    bool has_deferred() const;
 
     // --- state, for the driver and for tests
     NodeId id() const { return options_.id; }
@@ -284,6 +292,9 @@ class Core {
         std::size_t uncommitted_bytes = 0;
         std::map<NodeId, SeenRequests> seen;
 
+        bool is_deferring = false;
+        Index race;  // was sent to all members at once; its commit sets Progress::is_prompt
+
         std::deque<PendingRead> early_reads;  // before the first commit of the term
         std::deque<PendingRead> reads;        // ascending sequence
         std::uint64_t read_sequence = 0;
@@ -337,7 +348,6 @@ class Core {
     void tick_leader();
     void check_quorum();
     void check_disk();
-    void broadcast_append();
     void send_append(NodeId to, Progress& p, bool even_if_empty);
     bool send_one_append(NodeId to, Progress& p, bool even_if_empty);
     void send_snapshot(NodeId to, Progress& p);
@@ -361,6 +371,16 @@ class Core {
             return counts(p) ? f(id, p) : decltype(f(id, p))();
         });
     }
+
+    // deferral.cc
+    void broadcast_append();
+    void replicate_for(NodeId proposer);
+    void note_reader(NodeId id);
+    void note_commit(Index index);
+    // The member gets the entries up to `index` without delay, and then their commit.
+    void hurry(NodeId to, Progress& p, Index index);
+    void send_due(NodeId to, Progress& p);
+    void tell_awaited(NodeId to, Progress& p);
 
     // read.cc
     void handle_read_index(const Message& m);
@@ -418,6 +438,7 @@ class Core {
     void supply_state(NodeId to, Progress& p);
 
     // membership.cc
+    Reject take_proposal(NodeId from, Payload payload);
     void handle_propose(const Message& m);
     void handle_propose_config(const Message& m);
     void handle_reject(const Message& m);

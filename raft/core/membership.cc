@@ -11,18 +11,20 @@ namespace raft {
 // ------------------------------------------------------------------ proposals
 
 Reject Core::propose(Payload payload, std::uint64_t context) {
-    if (role_ == Role::kLeader) {
-        if (lead_.transferee != kNobody) return Reject::kTransferring;
-        if (lead_.uncommitted_bytes > options_.max_uncommitted_bytes) return Reject::kBusy;
-        append_own(EntryType::kData, std::move(payload));
-        broadcast_append();
-        return Reject::kNone;
-    }
+    if (role_ == Role::kLeader) return take_proposal(options_.id, std::move(payload));
     if (leader_ == kNobody) return Reject::kNotLeader;
     Message m = make(MessageType::kPropose, leader_);
     m.context = context;
     m.payload = std::move(payload);
     send(std::move(m));
+    return Reject::kNone;
+}
+
+Reject Core::take_proposal(NodeId from, Payload payload) {
+    if (lead_.transferee != kNobody) return Reject::kTransferring;
+    if (lead_.uncommitted_bytes > options_.max_uncommitted_bytes) return Reject::kBusy;
+    append_own(EntryType::kData, std::move(payload));
+    replicate_for(from);
     return Reject::kNone;
 }
 
@@ -51,7 +53,7 @@ void Core::reply_reject(const Message& m, Reject reason) {
 void Core::handle_propose(const Message& m) {
     if (!m.payload || m.payload->empty()) return malformed();
     if (role_ != Role::kLeader || !lead_.seen[m.from].add(m.context)) return;
-    const Reject reason = propose(m.payload, m.context);
+    const Reject reason = take_proposal(m.from, m.payload);
     if (reason != Reject::kNone) reply_reject(m, reason);
 }
 
@@ -240,6 +242,7 @@ Reject Core::start_transfer(NodeId target) {
     if (target == kNobody || !config().stays_voter(target)) return Reject::kMemberNotFound;
     if (lead_.transferee == target) return Reject::kNone;
     ++counters_.transfers;
+    end_deferral();
     lead_.lease.give_up();
     lead_.transferee = target;
     lead_.transfer_elapsed = 0;

@@ -51,6 +51,12 @@ struct Progress {
     Index match;        // durable there
     Index next;         // the next to send
     Index sent_commit;  // the highest commit index that a message under way tells
+    // While the leader defers (raft/core/deferral.cc): the last entry that it sends at once, and the
+    // last one whose commit it tells at once. `awaited` is at most `due`.
+    Index due;
+    Index awaited;
+    bool is_prompt = true;          // it was in the quorum that responded first
+    std::uint64_t reads_until = 0;  // a tick; until then, its clients are expected to read
     State state = State::kProbe;
     bool probe_sent = false;
     bool active = false;            // heard from since the last quorum check

@@ -21,7 +21,9 @@ Reject Core::read_index(std::uint64_t context) {
 }
 
 void Core::handle_read_index(const Message& m) {
-    if (role_ == Role::kLeader) take_read(m.from, m.context);
+    if (role_ != Role::kLeader) return;
+    note_reader(m.from);
+    take_read(m.from, m.context);
 }
 
 Reject Core::take_read(NodeId from, std::uint64_t context) {

@@ -12,6 +12,7 @@ namespace raft {
 // ------------------------------------------------------------------ the leader's time
 
 void Core::tick_leader() {
+    end_deferral();
     if (++lead_.quorum_elapsed >= timeouts_.silence()) {
         lead_.quorum_elapsed = 0;
         check_quorum();
@@ -65,11 +66,6 @@ void Core::check_disk() {
 }
 
 // ------------------------------------------------------------------ the leader sends
-
-void Core::broadcast_append() {
-    for (auto& [id, p] : lead_.progress)
-        if (id != options_.id) send_append(id, p, false);
-}
 
 void Core::send_append(NodeId to, Progress& p, bool even_if_empty) {
     while (send_one_append(to, p, even_if_empty) && p.next <= log_.last_index())
@@ -187,6 +183,7 @@ bool Core::maybe_commit() {
     const bool of_this_term =
         log_.term(index) == hard_.term || base::planted(base::PlantedBug::kCommitOldTerm);
     if (index <= log_.commit() || !of_this_term) return false;
+    note_commit(index);
     log_.commit_to(index);
     return true;
 }
@@ -200,7 +197,7 @@ void Core::committed_more() {
     if (log_.config_index() <= log_.commit()) config_committed();
     if (role_ != Role::kLeader) return;
     for (auto& [id, p] : lead_.progress)
-        tell_commit(id, p);
+        tell_awaited(id, p);
 }
 
 // ------------------------------------------------------------------ the follower
@@ -320,8 +317,8 @@ void Core::handle_append_response(const Message& m) {
     if (role_ != Role::kLeader) return;
     const auto again = lead_.progress.find(m.from);  // a committed removal may have ended it
     if (again == lead_.progress.end()) return;
-    tell_commit(m.from, again->second);
-    send_append(m.from, again->second, false);
+    tell_awaited(m.from, again->second);
+    send_due(m.from, again->second);
     if (m.from == lead_.transferee && again->second.match == log_.last_index())
         send(make(MessageType::kTimeoutNow, m.from));
 }
@@ -367,7 +364,8 @@ void Core::handle_heartbeat_response(const Message& m) {
     }
     // Something may have been lost on the way: an empty append at the end of the pipeline makes the
     // follower say so.
-    if (p.match < log_.last_index() || p.state == Progress::State::kProbe)
+    const Index due = lead_.is_deferring ? p.due : log_.last_index();
+    if (p.match < due || p.state == Progress::State::kProbe)
         send_append(m.from, p, true);
     supply_state(m.from, p);
 }

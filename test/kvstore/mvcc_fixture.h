@@ -43,10 +43,11 @@ class MvccTest : public testing::Test {
         options.directory = directory_;
         options.env = &env_;
         options.slice_bytes = 200;
+        options.write_buffer_bytes = write_buffer_bytes_;
         auto db = Database::open(options);
         ASSERT_TRUE(db) << db.error().message;
         db_ = std::move(*db);
-        store_ = std::make_unique<MvccStore>(*db_);
+        store_ = std::make_unique<MvccStore>(*db_, index_bytes_);
         store_->on_events = [this](RevisionEventsPtr e) { events_.push_back(std::move(e)); };
     }
 
@@ -98,6 +99,8 @@ class MvccTest : public testing::Test {
     }
 
     std::filesystem::path directory_;
+    std::size_t index_bytes_ = 0;
+    std::size_t write_buffer_bytes_ = Database::Options().write_buffer_bytes;
     RestingEnv env_;
     std::shared_ptr<Database> db_;
     std::unique_ptr<MvccStore> store_;

@@ -451,5 +451,21 @@ TEST_F(MvccTest, DamageInATableIsNotReadOver) {
         std::runtime_error);
 }
 
+// A cursor opens the tables of the first level at once. Its steps may then read no table.
+TEST_F(MvccTest, ATableThatCannotBeOpenedIsNotReadOver) {
+    for (int table = 0; table < 3; ++table) {
+        db_->put("x", "y");
+        db_->commit();
+        ASSERT_TRUE(db_->sync());
+    }
+    std::filesystem::path newest;
+    for (const auto& entry : std::filesystem::directory_iterator(directory_))
+        if (entry.path().extension() == ".ldb") newest = std::max(newest, entry.path());
+    std::fstream(newest, std::ios::in | std::ios::out).seekp(-8, std::ios::end) << "no magic";
+    open();
+    db_->on_failure = [](const base::Error& error) { throw std::runtime_error(error.message); };
+    EXPECT_THROW(db_->cursor(), std::runtime_error);
+}
+
 }  // namespace
 }  // namespace kvstore

@@ -51,12 +51,13 @@ std::set<std::string> distinct(const std::vector<Message>& messages) {
     return out;
 }
 
-// The search never fills a window, fills a disk, drops a log or measures a latency.
+// The search never fills a window, fills a disk, drops a log or measures a latency. To whom a
+// leader sends first is like a delay of its messages.
 void describe_progress(const Progress& progress, Detail detail, std::string* out) {
-    const auto& [match, next, sent_commit, state, probe_sent, active, was_active, leaving,
-                 repairing, low_space, lacks_state, state_due, receives_state, heard_at, read_ack,
-                 lease_until_ms, repair, repair_index, priority, window, append, sampled,
-                 sampled_at] = progress;
+    const auto& [match, next, sent_commit, due, awaited, is_prompt, reads_until, state, probe_sent,
+                 active, was_active, leaving, repairing, low_space, lacks_state, state_due,
+                 receives_state, heard_at, read_ack, lease_until_ms, repair, repair_index, priority,
+                 window, append, sampled, sampled_at] = progress;
     add(out, match, leaving, read_ack, lease_until_ms, repair, repair_index);
     if (detail == Detail::kExact) add(out, next, sent_commit, state, probe_sent, active, repairing);
 }
@@ -79,15 +80,16 @@ std::unique_ptr<Core> Inspector::copy(const Core& core) {
 
 void Inspector::describe_leadership(const Core& core, Detail detail, std::string* out) {
     const auto& [progress, term_start, heartbeat_elapsed, quorum_elapsed, disk_elapsed, uncommitted,
-                 uncommitted_bytes, seen, early_reads, reads, read_sequence, read_round_wanted,
-                 lease, transferee, transfer_elapsed, preferred, preferred_since, commit_before,
-                 next_hand_over] = core.lead_;
+                 uncommitted_bytes, seen, is_deferring, race, early_reads, reads, read_sequence,
+                 read_round_wanted, lease, transferee, transfer_elapsed, preferred, preferred_since,
+                 commit_before, next_hand_over] = core.lead_;
     const auto& [rounds, lease_until_ms, lease_void] = lease;
     add(out, term_start, read_sequence, read_round_wanted, rounds, lease_until_ms, lease_void,
-        transferee, progress.size());
+        transferee, is_deferring, progress.size());
     for (const auto& [id, one] : progress) {
         add(out, id);
         describe_progress(one, detail, out);
+        if (is_deferring) add(out, one.due, one.awaited);
     }
     for (const auto* queue : {&early_reads, &reads}) {
         add(out, queue->size());

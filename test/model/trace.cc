@@ -183,6 +183,8 @@ class Group {
             node.pass(value);
         } else if (command == "timeout") {
             Inspector::fire_timer(core);
+        } else if (command == "end-deferral") {
+            core.end_deferral();
         } else if (command == "wait") {
             Inspector::wait(core);
         } else if (command == "write") {
