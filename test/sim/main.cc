@@ -53,18 +53,18 @@ void plant([[maybe_unused]] const std::string& name) {
 // simulator changes, an outdated entry only makes the search longer.
 std::uint64_t promising_seed(std::string_view bug) {
     static const std::map<std::string_view, std::uint64_t> kSeeds{
-        {"vote-not-synced", 3611},            {"stale-read-index", 3103},
-        {"learner-counts", 3281},             {"acknowledge-before-durable", 3732},
-        {"commit-old-term", 4965},            {"watch-loses-delete", 3035},
-        {"stalled-leader-revokes", 3488},     {"tail-cut-too-far", 3338},
-        {"snapshot-not-atomic", 4026},        {"vote-for-old-log", 3055},
-        {"aside-seen-early", 3194},           {"emptied-votes", 3486},
-        {"same-origin", 3228},                {"rolled-back-votes", 3385},
+        {"vote-not-synced", 3611},            {"stale-read-index", 3108},
+        {"learner-counts", 3315},             {"acknowledge-before-durable", 3754},
+        {"commit-old-term", 5543},            {"watch-loses-delete", 3035},
+        {"stalled-leader-revokes", 3505},     {"tail-cut-too-far", 3338},
+        {"snapshot-not-atomic", 4242},        {"vote-for-old-log", 3061},
+        {"aside-seen-early", 3276},           {"emptied-votes", 3913},
+        {"same-origin", 3273},                {"rolled-back-votes", 3470},
         {"election-starts-over", 3048},       {"read-starts-over", 3032},
-        {"control-behind-bulk", 3040},        {"state-takes-log", 3910},
-        {"unnamed-terms", 4174},              {"commits-ignored", 4597},
-        {"repair-counts-itself", 28479},      {"repair-unconfirmed", 3317},
-        {"lease-by-own-setting", 3983},       {"promise-forgotten", 8526}};
+        {"control-behind-bulk", 3040},        {"state-takes-log", 3927},
+        {"unnamed-terms", 4251},              {"commits-ignored", 5170},
+        {"repair-counts-itself", 38923},      {"repair-unconfirmed", 3577},
+        {"lease-by-own-setting", 4449},       {"promise-forgotten", 9644}};
     const auto found = kSeeds.find(bug);
     return found != kSeeds.end() ? found->second : 3001;
 }
