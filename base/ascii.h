@@ -54,9 +54,8 @@ constexpr std::string_view take_until(std::string_view* text, char separator) {
 template <class T>
 std::optional<T> parse_number(std::string_view text, int radix = 10) {
     T value = 0;
-    const char* const end = text.data() + text.size();
-    const auto read = std::from_chars(text.data(), end, value, radix);
-    if (read.ec != std::errc() || read.ptr != end) return std::nullopt;
+    const auto read = std::from_chars(text.begin(), text.end(), value, radix);
+    if (read.ec != std::errc() || read.ptr != text.end()) return std::nullopt;
     return value;
 }
 

@@ -5,7 +5,7 @@
 #include <map>
 
 #include "kvstore/mvcc/key_order.h"
-#include "mvcc_fixture.h"
+#include "test/kvstore/mvcc_fixture.h"
 
 namespace kvstore {
 namespace {
