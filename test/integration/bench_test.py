@@ -62,9 +62,10 @@ def the_counts_are_those_of_the_servers():
 
 
 def puts_alone_have_the_watchers_that_are_asked_for():
-    before = sum(metric("etcd_debugging_mvcc_events_total"))
+    streams = 'grpc_server_started_total{.*grpc_method="Watch".*}'
+    before = sum(metric(streams))
     rows("put", "--operations", "30", "--clients", "1", "--watchers", "4")
-    equal(sum(metric("etcd_debugging_mvcc_events_total")) - before, 30 * 4)
+    equal(sum(metric(streams)) - before, 4)
 
 
 def a_member_under_two_names_counts_once():
