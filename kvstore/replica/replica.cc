@@ -456,6 +456,9 @@ Term Replica::term() const {
 bool Replica::is_leader() const {
     return impl_->core->is_leader();
 }
+bool Replica::has_started() const {
+    return impl_->started;
+}
 raft::Role Replica::role() const {
     return impl_->core->role();
 }

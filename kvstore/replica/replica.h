@@ -155,6 +155,8 @@ class Replica {
     raft::NodeId leader() const;
     raft::Term term() const;
     bool is_leader() const;
+    // False until the writes of its opening are durable. It drops its peers' messages meanwhile.
+    bool has_started() const;
     raft::Role role() const;
     bool is_learner() const;
     // In force now (perhaps not committed yet), by id.

@@ -22,8 +22,14 @@ Cluster::Cluster(World& world, std::size_t members, bool is_slow)
         const auto it = hosts_.find(id);
         if (it != hosts_.end()) it->second->run(std::move(f));
     };
-    net_.on_sent = [this](const raft::Message& message) { storms_.sent(message); };
-    net_.on_received = [this](const raft::Message& message) { model_.received(message); };
+    net_.on_sent = [this](const raft::Message& message) {
+        storms_.sent(message);
+        if (message.type == raft::MessageType::kHeartbeatResponse)
+            hosts_.at(message.from)->note_term_durable();
+    };
+    net_.on_received = [this](const raft::Message& message) {
+        if (hosts_.at(message.to)->replica().has_started()) model_.received(message);
+    };
     max_load_ = 1 + world_.random.below(8);
     lease_reads_ = world_.random.chance(1, 3);
     // One entry a message, or as many as there are.

@@ -117,6 +117,8 @@ void Cluster::corrupt_databases() {
     if (spared == nullptr || changing_ || !may_damage(*spared)) return;
     const raft::Log& log = spared->replica().core().log();
     if (!log.config().stays_voter(spared->id()) || log.config_index() > log.commit()) return;
+    // Its log counts a snapshot that is not on its disk yet.
+    if (spared->replica().applied_index() < log.base().index) return;
     for (const auto& [id, host] : hosts_)
         if (!host->serves() || host->damaged || host->fs().rotten() ||
             host->replica().core().log().base().index > std::min(log.commit(), log.stable()) ||

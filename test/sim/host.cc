@@ -209,7 +209,7 @@ void Host::restore() {
 void Host::roll_back_disk() {
     auto [log, database] = *saved_;
     is_rolled_back = true;
-    astray_ = must_discard_ = has_discarded_ = false;
+    astray_ = starts_astray_ = must_discard_ = has_discarded_ = false;
     disk_.files() = std::move(log);
     fs_.roll_back(std::move(database));
     save_disk();  // a copy that the process does not write to
@@ -219,7 +219,7 @@ void Host::lose_disk() {
     disk_.files().clear();
     fs_.remove("/db");
     must_discard_ = has_discarded_ = false;
-    astray_ = options_.initial_members.size() == 1;
+    astray_ = starts_astray_ = options_.initial_members.size() == 1;
 }
 
 void Host::watch_history() {
@@ -248,8 +248,9 @@ base::Status Host::start() {
     if (must_discard_) {
         lose_disk();
         has_discarded_ = true;
-        astray_ = false;
+        starts_astray_ = false;
     }
+    astray_ = starts_astray_;
     ++process_;
     paused_until = 0;
     must_end_.reset();

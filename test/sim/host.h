@@ -66,6 +66,8 @@ class Host {
     // It has founded a cluster of its own on an empty disk, and has not followed a leader of the
     // real one since. No client uses it, and no rule applies to it.
     bool astray() const { return astray_; }
+    // It has responded to a leader. A crash before that may leave it astray again.
+    void note_term_durable() { starts_astray_ = astray_; }
     // Whether its flags name other members, whom it could ask for a log that it has lost.
     bool has_initial_peers() const { return !has_discarded_ && options_.initial_members.size() > 1; }
     bool serves() const { return up() && !astray_; }
@@ -120,6 +122,7 @@ class Host {
     SimFs fs_;
     std::optional<std::pair<std::map<std::string, std::string>, SimFs::View>> saved_;
     bool astray_ = false;
+    bool starts_astray_ = false;
     bool must_discard_ = false;  // as kvstore/admin/data_directory.h has it
     bool has_discarded_ = false;
 

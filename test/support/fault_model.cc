@@ -179,7 +179,7 @@ FaultModel::Violation FaultModel::note_commit(const Core& member, Members member
 // A commit that is at risk may be missing from a leader that was elected with a forgotten vote.
 // That leader must not be able to commit or read, which the other checks show.
 FaultModel::Violation FaultModel::check_leader(const Core& member) const {
-    if (!member.is_leader()) return {};
+    if (!member.is_leader() || members_.at(member.id()).is_alone_again) return {};
     for (const Commit& commit : std::views::reverse(commits_)) {
         if (commit.standing != Standing::kSafe || commit.made_in > member.term()) continue;
         if (has_entry(member, commit.at)) break;
