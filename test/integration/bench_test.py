@@ -177,6 +177,8 @@ def a_dead_member_does_not_stop_it():
     contains(bench.communicate(timeout=100)[0], "RATE/S")
     [row] = rows("put", "--operations", "50", "--clients", "2", "--timeout-ms", "2000")
     equal((row["count"] > 25, keys()), (True, []), row["errors"])
+    notes = json.loads(cluster.coxctl("bench", "get", "--operations", "5", "-o", "json"))["notes"]
+    contains(" ".join(notes), "only 2 of its 3 members")
 
 
 def a_rejected_request_is_no_result():

@@ -13,7 +13,7 @@ constexpr bool kIsFileOptimized = false;
 #endif
 
 inline constexpr std::string_view kUnoptimizedNote =
-    "These figures include code that is not optimized in this build. That of tools/dev build is "
-    "several times faster.";
+    "These figures include code that is not optimized. The build of tools/dev build is several "
+    "times faster.";
 
 }  // namespace tools

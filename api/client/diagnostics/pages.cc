@@ -25,6 +25,11 @@ constexpr const char* kCompilerName = "clang";
 #else
 constexpr const char* kCompilerName = "gcc";
 #endif
+#ifdef __OPTIMIZE__
+constexpr std::string_view kCompilerSuffix;
+#else
+constexpr std::string_view kCompilerSuffix = kUnoptimizedSuffix;
+#endif
 
 std::map<std::string, std::string>& process_flags() {
     static auto* flags = new std::map<std::string, std::string>;
@@ -144,7 +149,7 @@ std::map<std::string, std::string> build_info(const std::string& binary) {
         {"gitTreeState", base::kVersion.text.ends_with(".dirty") ? "dirty" : "clean"},
         {"buildDate", std::string(base::kVersion.time)},
         {"goVersion", "none"},
-        {"compiler", kCompilerName},
+        {"compiler", kCompilerName + std::string(kCompilerSuffix)},
         {"platform", BOOST_ARCH_ARM ? "linux/arm64" : "linux/amd64"}};
 }
 

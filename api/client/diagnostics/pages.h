@@ -11,6 +11,9 @@
 
 namespace api {
 
+// Ends the field `compiler` of /version in a build that is not optimized.
+inline constexpr std::string_view kUnoptimizedSuffix = " -O0";
+
 inline constexpr const char* kMetricsContentType = "text/plain; version=0.0.4; charset=utf-8";
 
 struct DiagnosticPage {

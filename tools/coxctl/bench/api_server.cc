@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include "api/client/diagnostics/pages.h"
 #include "api/codec/json.h"
 #include "base/blocking.h"
 #include "hosts/node/host_api.h"
@@ -27,12 +28,14 @@ class ApiServer final : public Subject {
     base::Status connect() {
         TRY(const auto version, read("/version"));
         version_ = string_at(version, "/gitVersion");
+        is_unoptimized_ = string_at(version, "/compiler").ends_with(api::kUnoptimizedSuffix);
         return {};
     }
 
     Description description() const override {
         return {.name = target_.name,
                 .has_tls = target_.kubeconfig.client.tls.has_value(),
+                .is_unoptimized = is_unoptimized_,
                 .version = version_,
                 .prefix = objects_.prefix()};
     }
@@ -123,6 +126,7 @@ class ApiServer final : public Subject {
 
     ApiTarget target_;
     std::string version_;
+    bool is_unoptimized_ = false;
     Objects objects_;
 };
 

@@ -139,8 +139,10 @@ void add_general_notes(Results* results) {
             results->notes.push_back(
                 fmt::format("The CPU time of {} is that of only {} of its {} members.", it.name,
                             it.reached_members, it.members));
-    // The API server is built as this file is, and the datastore as the generator is.
-    if (!(results->workloads[0].is_kubernetes ? kIsFileOptimized : is_generator_optimized()))
+    const auto is_unoptimized = [](const TargetResults& it) {
+        return it.description.is_unoptimized;
+    };
+    if (!is_generator_optimized() || std::ranges::any_of(results->targets, is_unoptimized))
         results->notes.emplace_back(kUnoptimizedNote);
 }
 

@@ -202,7 +202,7 @@ base::Result<std::unique_ptr<Subject>> connect_datastore(const Target& target, s
     Description description{
         .name = name.empty() ? target.endpoints[0].to_string() : std::move(name),
         .members = first->nodes.size(),
-        .reached_members = responders.size() + silent.size(),
+        .reached_members = responders.size(),
         .has_tls = target.tls.has_value(),
         .version = status ? status->version() : "",
         .prefix = fmt::format("coxctl-bench/{:08x}/", std::uint32_t(base::entropy64()))};

@@ -16,10 +16,11 @@ namespace tools::bench {
 struct Description {
     std::string name;
     std::size_t members = 0;          // of a datastore
-    std::size_t reached_members = 0;  // that the endpoints lead to
+    std::size_t reached_members = 0;  // that responded at the start
     bool has_tls = false;
-    std::string version;  // as the server has sent it, so it may be any bytes
-    std::string prefix;   // of the keys, or of the objects' names
+    bool is_unoptimized = false;  // as an API server of ours says
+    std::string version;          // as the server has sent it, so it may be any bytes
+    std::string prefix;           // of the keys, or of the objects' names
 };
 
 struct Row {

@@ -81,7 +81,8 @@ void print_chaos_json(const chaos::Report& report, std::uint64_t seed) {
                                                      {"passed", report.has_passed()},
                                                      {"faults", faults},
                                                      {"checks", checks},
-                                                     {"evidence", report.evidence}}));
+                                                     {"evidence", report.evidence},
+                                                     {"optimized", kIsFileOptimized}}));
 }
 
 base::Result<bool> run_chaos(const ChaosFlags& flags) {
