@@ -8,6 +8,8 @@
 #include <openssl/rand.h>
 #include <openssl/x509v3.h>
 
+#include <algorithm>
+
 #include "base/file.h"
 #include "base/x509.h"
 #include "net/tls_session.h"

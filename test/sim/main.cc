@@ -63,7 +63,7 @@ std::uint64_t promising_seed(std::string_view bug) {
         {"election-starts-over", 3048},       {"read-starts-over", 3032},
         {"control-behind-bulk", 3040},        {"state-takes-log", 3927},
         {"unnamed-terms", 4251},              {"commits-ignored", 5170},
-        {"repair-counts-itself", 38923},      {"repair-unconfirmed", 3577},
+        {"repair-counts-itself", 13477},      {"repair-unconfirmed", 3577},
         {"lease-by-own-setting", 4449},       {"promise-forgotten", 9644}};
     const auto found = kSeeds.find(bug);
     return found != kSeeds.end() ? found->second : 3001;
