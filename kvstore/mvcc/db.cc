@@ -26,7 +26,7 @@ namespace {
 constexpr std::size_t kKeptBytes = 4 << 20;
 constexpr std::size_t kKeptEntries = 100'000;
 
-// Of lazy commits. Larger ones save little more, and keep the loop for milliseconds.
+// Sets the size at which lazy commits are handed over. Larger batches save little more CPU time.
 constexpr std::size_t kBatchesPerMemtable = 64;
 
 // So much is written without a look at how LevelDB keeps up.

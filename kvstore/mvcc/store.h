@@ -60,7 +60,7 @@ bool is_serializable(const etcdserverpb::TxnRequest& request);
 class MvccStore {
   public:
     // Reads where the store stands from the database, which it uses and does not own. With
-    // `index_bytes` for a KeyIndex, whoever else writes to the database must call rebind().
+    // `index_bytes` for a KeyIndex, call rebind() after any other write to the database.
     explicit MvccStore(Database& db, std::size_t index_bytes = 0);
     // Goes on with another database (a snapshot was installed), or with this one where a fork of it
     // was written to.

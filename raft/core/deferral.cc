@@ -1,6 +1,6 @@
 // What a busy leader may send later. The first proposal after a pause goes to everybody, and begins
 // a period, which the driver ends a few milliseconds later. Until then, a member is sent only what
-// somebody waits for, so that it syncs and applies the rest together. To Raft, that is a slow link.
+// a client waits for, so that it syncs and applies the rest together. To Raft, that is a slow link.
 
 #include <algorithm>
 #include <utility>
