@@ -84,7 +84,10 @@ void Link::look() {
     const std::uint64_t waiting = transport_->bytes_on_their_way();
     const std::uint64_t arrived = transport_->bytes_out() - waiting;
     const bool moves = waiting > 0 && arrived > std::exchange(arrived_, arrived);
-    if (moves && waiting > kBacklogBytes) return;
+    if (moves && waiting > kBacklogBytes) {
+        unanswered_ = 0;
+        return;
+    }
     const auto since = transport_->stalled_since();
     if (!moves && since && std::chrono::steady_clock::now() - *since > owner_->options.stall)
         return transport_->end(base::unavailable("the peer is not reading from the connection"));

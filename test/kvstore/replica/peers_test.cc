@@ -79,6 +79,8 @@ class Proxy {
         // The kernel would take in all of it at once.
         acceptor_.set_option(boost::asio::socket_base::receive_buffer_size(16 << 10));
     }
+    // After each MiB, as if packets were lost.
+    void halt_at_times(std::chrono::milliseconds halt) { halt_ = halt; }
     void lead_to(std::uint16_t to) { to_ = to; }
     // Connections that there are stay, and nothing comes through any more: nobody is told.
     void forget_connections() { forgotten_ = connections_.load(); }
@@ -102,8 +104,11 @@ class Proxy {
     }
     void relay(Socket from, Socket to, std::size_t bytes, int number) {
         const auto pass = [this, number](Socket& a, Socket& b, std::size_t most) {
-            Proxy::pass(a, b, most, [this, number] {
+            std::size_t passed = 0;
+            Proxy::pass(a, b, most, [this, number, &passed](std::size_t more) {
                 std::this_thread::sleep_for(pause_);
+                if ((passed + more) >> 20 != passed >> 20) std::this_thread::sleep_for(halt_);
+                passed += more;
                 while (number == 1 && holds_first)
                     std::this_thread::sleep_for(std::chrono::milliseconds(1));
                 return number <= forgotten_;
@@ -117,13 +122,13 @@ class Proxy {
         back.join();
     }
     static void pass(Socket& from, Socket& to, std::size_t bytes,
-                     const std::function<bool()>& forgotten) {
+                     const std::function<bool(std::size_t)>& forgotten) {
         std::vector<char> buffer(16 << 10);
         boost::system::error_code ec;
         while (bytes > 0) {
             const std::size_t n = from.read_some(boost::asio::buffer(buffer), ec);
             if (ec) return;
-            if (forgotten()) continue;
+            if (forgotten(n)) continue;
             const std::size_t part = std::min(n, bytes);
             boost::asio::write(to, boost::asio::buffer(buffer.data(), part), ec);
             if (ec) return;
@@ -139,6 +144,7 @@ class Proxy {
     std::atomic<int> connections_{0};
     std::atomic<int> forgotten_{0};
     std::chrono::milliseconds pause_{0};
+    std::chrono::milliseconds halt_{0};
     std::atomic<bool> stopping_{false};
     std::thread thread_;
 };
@@ -327,27 +333,28 @@ TEST_F(PeersTest, ALinkThatIsDeadWithoutAWordIsDialedAnew) {
 // time.
 TEST_F(PeersTest, ASlowLineIsNotTakenForADeadOne) {
     Proxy between(peers_->port());
-    between.slow_down(std::chrono::milliseconds(2));
+    between.slow_down(std::chrono::milliseconds(1));
+    between.halt_at_times(std::chrono::milliseconds(550));
     Receiver ours;
     std::unique_ptr<TcpPeers> other;
     loop_.run_and_wait([&] {
         TcpPeersOptions options;
         options.cluster_id = 9;
         options.id = NodeId(2);
-        options.ping = base::Millis(80);
+        options.ping = base::Millis(250);
         other = TcpPeers::listen(loop_, std::move(options)).value();
         other->start(&ours);
         other->set_peers({{NodeId(1), {fmt::format("http://127.0.0.1:{}", between.port())}}});
     });
     wait_until([&] { return other->connected(NodeId(1)); });
     const int before = ours.unreachable;
-    // More than a second at this pace; a dead line is found out within half of one.
+    // Each halt is half as long as the silence of a dead line, and together they are much longer.
     Message large;
     large.type = MessageType::kAppend;
     large.from = NodeId(2);
     large.to = NodeId(1);
     large.entries = {
-        {Term(1), Index(1), EntryType::kData, std::make_shared<const std::string>(8 << 20, 'x')}};
+        {Term(1), Index(1), EntryType::kData, std::make_shared<const std::string>(7 << 20, 'x')}};
     loop_.run_and_wait([&] { other->send(large); });
     wait_until([&] { return receiver_.messages.size() == 1; });
     EXPECT_EQ(ours.unreachable, before);
