@@ -8,7 +8,7 @@ raft_core_dep = declare_dependency(link_with: raft_core_lib, include_directories
   dependencies: [base_dep])
 
 sources = files(
-  'wal/posix_disk.cc', 'wal/record.cc', 'wal/recovery.cc', 'wal/reserve_files.cc', 'wal/spare_file.cc', 'wal/vote_file.cc', 'wal/wal.cc')
+  'wal/direct_appender.cc', 'wal/posix_disk.cc', 'wal/record.cc', 'wal/recovery.cc', 'wal/reserve_files.cc', 'wal/spare_file.cc', 'wal/vote_file.cc', 'wal/wal.cc')
 raft_wal_lib = static_library('raft_wal', sources,
   include_directories: inc_root, override_options: hot, dependencies: [raft_core_dep])
 raft_wal_dep = declare_dependency(link_with: raft_wal_lib, dependencies: [raft_core_dep])

@@ -1,7 +1,7 @@
 #pragma once
 // Disk: one directory of files as the write-ahead log sees it, with writes that run elsewhere.
-// Reads are synchronous (start-up, and old entries for a slow follower, mostly from the page
-// cache); writes are batches carried out in order on a disk thread. Implementations: PosixDisk
+// Reads are synchronous (start-up, and old entries for a slow follower, which are read
+// ahead); writes are batches carried out in order on a disk thread. Implementations: PosixDisk
 // (raft/wal/posix_disk.h) and the simulator's.
 //
 // A batch: first its creations, then its writes, then everything touched is made durable (files and

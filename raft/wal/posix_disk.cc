@@ -23,6 +23,7 @@
 #include "base/log.h"
 #include "base/metrics.h"
 #include "base/sync.h"
+#include "raft/wal/direct_appender.h"
 #include "raft/wal/reserve_files.h"
 #include "raft/wal/spare_file.h"
 
@@ -71,9 +72,12 @@ class Writer {
     base::Status run(const DiskBatch& batch) {
         for (const auto& create : batch.creates)
             TRY_VOID(make(create));
+        // A direct write waits for the disk, so it counts as part of the sync.
+        const auto start = std::chrono::steady_clock::now();
         for (const auto& write : batch.writes)
             TRY_VOID(put(write));
-        sync();
+        TRY_VOID(flush());
+        sync(start);
         for (const std::string& name : batch.removes)
             remove(name);
         return {};
@@ -121,6 +125,7 @@ class Writer {
             directory_changed_ = true;
         if (free >= create.bytes + kLeftBesideSpare && !base::does_without_syncs())
             reserve_files_.refill();
+        appender_.reset();
         TRY(const int fd, handle(create.name));
         dirty_.insert(create.name);
         struct stat info {};
@@ -143,6 +148,9 @@ class Writer {
         if (create.bytes < create.next && !base::does_without_syncs())
             TRY_VOID(put({create.name, 0, std::string(create.bytes, '\0')}));
         filling_ = create;
+        // Without syncs, the page cache spares the wait for the disk.
+        if (create.bytes % DirectAppender::kBlockBytes == 0 && !base::does_without_syncs())
+            appender_ = DirectAppender::open(path);
         return {};
     }
 
@@ -153,6 +161,13 @@ class Writer {
         if (!base::does_without_syncs() && filling_.next > 0 && write.name == filling_.name &&
             write.offset + write.data.size() > filling_.bytes / 2)
             spare_.prepare(filling_.next, kLeftBesideSpare);
+        if (appender_ && write.name == filling_.name) {
+            if (write.offset == appender_->end())
+                return appender_->append(write.data) ? base::Status() : failed_to_append();
+            // As when a batch runs again. The rest of this file goes through the page cache.
+            TRY_VOID(flush());
+            appender_.reset();
+        }
         std::string_view rest = write.data;
         auto offset = static_cast<off_t>(write.offset);
         while (!rest.empty()) {
@@ -165,8 +180,17 @@ class Writer {
         return {};
     }
 
-    void sync() {
-        const auto start = std::chrono::steady_clock::now();
+    base::Status flush() {
+        return !appender_ || appender_->flush() ? base::Status() : failed_to_append();
+    }
+
+    base::Status failed_to_append() {
+        base::Status status = failed("write " + filling_.name);
+        appender_.reset();
+        return status;
+    }
+
+    void sync(base::SteadyTime start) {
         for (const std::string& name : dirty_)
             if (base::sync_data(open_.at(name)) != 0)
                 storage_failed(base::errno_error(errno, "fdatasync " + name));
@@ -198,6 +222,7 @@ class Writer {
     bool directory_changed_ = false;
     bool made_any_ = false;
     DiskBatch::Create filling_{};
+    std::unique_ptr<DirectAppender> appender_;  // of that file; may be null
     SpareFile spare_;
     const ReserveFiles reserve_files_;
 };
@@ -373,6 +398,10 @@ base::Result<std::string> PosixDisk::read(const std::string& name, std::uint64_t
         if (n == 0) break;
         got += static_cast<std::size_t>(n);
     }
+    // A follower that catches up needs the following bytes next, and the loop should not wait for
+    // the disk then.
+    (void)::posix_fadvise(fd, static_cast<off_t>(offset + got), static_cast<off_t>(got + 1),
+                          POSIX_FADV_WILLNEED);
     ::close(fd);
     out.resize(got);
     return out;

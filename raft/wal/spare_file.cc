@@ -9,6 +9,7 @@
 #include <thread>
 
 #include "base/file.h"
+#include "raft/wal/direct_appender.h"
 
 namespace raft {
 namespace {
@@ -49,17 +50,19 @@ bool SpareFile::make(std::uint64_t bytes, std::uint64_t reserve) const {
     // At once, so that it lies in one piece. Where that is not known, it grows.
     (void)::fallocate(fd, 0, 0, static_cast<off_t>(bytes));
     const std::string zeros(kPiece, '\0');
-    bool good = true;
+    const auto appender = DirectAppender::open(path_);
+    bool good = appender != nullptr;
     for (std::uint64_t at = 0; good && at < bytes && !closing_; at += kPiece) {
         const auto begin = std::chrono::steady_clock::now();
         const auto piece = std::string_view(zeros).substr(0, bytes - at);
-        good = base::write_all(fd, piece, path_) &&
+        good = appender->append(piece) && appender->flush() &&
                ::sync_file_range(fd, static_cast<off_t>(at), static_cast<off_t>(piece.size()),
                                  SYNC_FILE_RANGE_WRITE | SYNC_FILE_RANGE_WAIT_AFTER) == 0;
         // Half of the disk's time is for those who wait for it.
         std::this_thread::sleep_for(std::chrono::steady_clock::now() - begin);
     }
-    good = good && !closing_ && ::fdatasync(fd) == 0;
+    // The last block was padded.
+    good = good && !closing_ && ::ftruncate(fd, static_cast<off_t>(bytes)) == 0 && ::fdatasync(fd) == 0;
     ::close(fd);
     if (!good) ::unlink(path_.c_str());
     return good;

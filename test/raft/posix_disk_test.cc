@@ -7,6 +7,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include <array>
 #include <filesystem>
 #include <fstream>
 #include <optional>
@@ -114,6 +115,30 @@ TEST_F(PosixDiskTest, ASpareIsMadeOnceAFileIsHalfFullAndBecomesTheNext) {
     EXPECT_EQ(content(made_), followed_by_zeros("header", kUsual));
     write(made_, 6, "record");
     EXPECT_EQ(content(made_), followed_by_zeros("headerrecord", kUsual));
+}
+
+// The last block is written again with each append, and a read leaves it in the page cache.
+TEST_F(PosixDiskTest, AFileHoldsWhatWasWrittenAtAnySizeAndPlace) {
+    base::Random random(1);
+    for (const std::uint64_t bytes : {kUsual, kUsual, kUsual, kUsual + 1}) {
+        const std::string name = base::random_uuid();
+        std::string expected = "header";
+        create(name, bytes, expected);
+        for (int round = 0; round < 20; ++round) {
+            DiskBatch batch;
+            for (auto writes = 1 + random.below(3); writes > 0; --writes) {
+                const std::array<std::uint64_t, 4> sizes = {1, 4096 - (expected.size() % 4096),
+                                                            random.below(9000), (1 << 20) + 7};
+                const auto size = std::min(sizes[random.below(4)], bytes - expected.size());
+                const std::string data(size, static_cast<char>('a' + random.below(26)));
+                const auto at = random.below(30) == 0 ? expected.size() / 2 : expected.size();
+                batch.writes.push_back({name, at, data});
+                expected.replace(at, size, data);
+            }
+            submit(std::move(batch));
+            ASSERT_TRUE(content(name) == followed_by_zeros(expected, bytes)) << round;
+        }
+    }
 }
 
 TEST_F(PosixDiskTest, WhatAnEarlierProcessLeftIsRemoved) {
