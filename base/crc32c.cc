@@ -1,6 +1,7 @@
 #include "base/crc32c.h"
 
 #include <array>
+#include <climits>
 #include <cstring>
 
 #if defined(__x86_64__)
@@ -10,8 +11,14 @@
 #include <sys/auxv.h>
 #endif
 
+// ISA-L's, if the program is linked with it.
+extern "C" [[gnu::weak]] unsigned crc32_iscsi(const char* data, int size, unsigned crc);
+
 namespace base {
 namespace {
+
+// From this size on, ISA-L's vector code is faster than one instruction after the other.
+constexpr std::size_t kVectorBytes = 256;
 
 constexpr std::uint32_t kPolynomialReflected = 0x82F63B78;
 
@@ -77,6 +84,8 @@ std::uint32_t crc32c_portable(std::string_view data, std::uint32_t seed) {
 }
 
 std::uint32_t crc32c(std::string_view data, std::uint32_t seed) {
+    if (crc32_iscsi != nullptr && data.size() >= kVectorBytes && data.size() <= INT_MAX)
+        return ~crc32_iscsi(data.data(), static_cast<int>(data.size()), ~seed);
 #ifdef CRC_TARGET
     static const bool kHasInstructions = has_instructions();
     if (kHasInstructions) return crc32c_instructions(data, seed);

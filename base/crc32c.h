@@ -1,6 +1,7 @@
 #pragma once
 // CRC-32C (Castagnoli, RFC 3720 appendix B.4): what every record on our disks and frames between
-// peers carries. Pure. Uses the instructions of amd64 and arm64 where the processor has them.
+// peers carries. Pure. Uses the instructions of amd64 and arm64 where the processor has them, and
+// ISA-L where the program is linked with it.
 
 #include <cstdint>
 #include <string_view>

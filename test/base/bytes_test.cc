@@ -1,6 +1,7 @@
 #include "base/bytes.h"
 
 #include <gtest/gtest.h>
+#include <isa-l/crc.h>
 
 #include "base/crc32c.h"
 #include "base/random.h"
@@ -47,10 +48,12 @@ TEST(Crc32c, MatchesTheStandardCheckValueAndBothWaysAgree) {
     EXPECT_EQ(crc32c("123456789"), 0xE3069283U);
     Random random(1);
     std::string data;
-    for (int i = 0; i < 300; ++i) {
+    for (int i = 0; i < 3000; ++i) {
         data.push_back(static_cast<char>(random.next()));
-        EXPECT_EQ(crc32c(data), crc32c_portable(data));
+        EXPECT_EQ(crc32c(data, i), crc32c_portable(data, i));
     }
+    // This call links ISA-L, as in the programs.
+    EXPECT_EQ(crc32c(data), ~crc32_iscsi(reinterpret_cast<unsigned char*>(data.data()), 3000, ~0U));
     EXPECT_EQ(crc32c("6789", crc32c("12345")), crc32c("123456789"));
 }
 
