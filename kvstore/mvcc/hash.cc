@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <array>
+#include <boost/endian/conversion.hpp>
 #include <string>
 
 #include "base/bytes.h"
@@ -51,12 +52,16 @@ class Zeros {
     std::array<Table, 32> powers_{};
 };
 
-// As etcd names what was the `sub`-th to happen at a revision.
-void set_place(std::string* out, std::int64_t revision, std::int64_t sub) {
-    out->clear();
-    base::append_be(out, revision);
-    *out += '_';
-    base::append_be(out, sub);
+// Adds etcd's name for what was the `sub`-th to happen at a revision.
+std::uint32_t add_place(std::uint32_t crc, std::int64_t revision, std::int64_t sub,
+                        bool is_deletion) {
+    std::array<unsigned char, 18> place{};
+    boost::endian::store_big_s64(&place[0], revision);
+    place[8] = '_';
+    boost::endian::store_big_s64(&place[9], sub);
+    place[17] = 't';
+    const std::size_t size = place.size() - (is_deletion ? 0 : 1);
+    return base::crc32c({reinterpret_cast<const char*>(place.data()), size}, crc);
 }
 
 void keep_checksum(std::string_view record, std::string* out) {
@@ -76,7 +81,6 @@ base::Result<std::uint32_t> MvccStore::hash(std::int64_t revision) const {
     static const Zeros zeros;
     std::uint32_t crc = base::crc32c("key");
     std::int64_t last = 0;
-    std::string place;
     TRY_VOID(versions.visit([&](const VersionsInOrder::Version& version) {
         last = version.revision;
         // Of what is compacted etcd counts what is still there at the revision asked for; if that
@@ -84,18 +88,15 @@ base::Result<std::uint32_t> MvccStore::hash(std::int64_t revision) const {
         if (last <= compacted_ &&
             (version.is_deletion || (versions.has_live_key() && !version.is_newest)))
             return base::Status();
-        set_place(&place, last, version.sub);
-        if (version.is_deletion) place += 't';
         const char* kept = version.kept.data();
-        crc = zeros.join(base::crc32c(place, crc), base::load_le<std::uint32_t>(kept),
+        crc = zeros.join(add_place(crc, last, version.sub, version.is_deletion),
+                         base::load_le<std::uint32_t>(kept),
                          base::load_le<std::uint32_t>(kept + sizeof crc));
         return base::Status();
     }));
     // Revisions that were skipped when this store was restored are noted with the last of them.
-    if (up_to == revision_ && revision_ > std::max({std::int64_t{1}, compacted_, last})) {
-        set_place(&place, revision_, 0);
-        crc = base::crc32c(place, crc);
-    }
+    if (up_to == revision_ && revision_ > std::max({std::int64_t{1}, compacted_, last}))
+        crc = add_place(crc, revision_, 0, false);
     return crc;
 }
 

@@ -73,7 +73,8 @@ std::optional<RecordView> RecordView::parse(std::string_view bytes) {
 
 std::string RecordView::encode() const {
     std::string out;
-    out.reserve(key.size() + value.size() + 48);
+    // A head usually needs no allocation.
+    if (!key.empty()) out.reserve(key.size() + value.size() + 48);
     append_bytes_field(&out, kKeyTag, key);
     append_int_field(&out, kCreateTag, create_revision);
     append_int_field(&out, kModTag, mod_revision);

@@ -15,6 +15,8 @@ namespace {
 constexpr std::size_t kHeadBytes = 2 * sizeof(std::uint32_t);
 constexpr std::size_t kMaxGrowth = 8;
 constexpr std::size_t kRunsPerGrowth = 16;
+// Sorted entries are scattered over the buffer, so each would be a cache miss.
+constexpr std::ptrdiff_t kLookAhead = 16;
 constexpr std::size_t kWriteBytes = 256 << 10;
 
 std::size_t key_bytes(const char* head) {
@@ -86,6 +88,8 @@ base::Status Sorter::spill() {
     sort();
     std::string out;
     for (const Place& place : places_) {
+        if (&places_.back() - &place >= kLookAhead)
+            __builtin_prefetch(&buffer_[(&place + kLookAhead)->offset]);
         out.append(buffer_, place.offset, entry_bytes(&buffer_[place.offset]));
         if (out.size() < kWriteBytes && &place != &places_.back()) continue;
         TRY_VOID(base::write_all(file_->fd(), out, file_->path()));

@@ -1,6 +1,7 @@
 #include "kvstore/node/machine.h"
 
 #include <algorithm>
+#include <array>
 
 #include "base/bytes.h"
 #include "base/cgroup.h"
@@ -244,7 +245,9 @@ ApplyResult Machine::apply(const ApplyContext& context, std::string_view payload
     int operation = 0;
     ResponseBudget budget(context.want_output ? response_memory_ : nullptr);
     const auto act = [&]() -> base::Result<Response> {
-        google::protobuf::Arena arena;
+        // Enough for the messages of a usual command.
+        alignas(std::max_align_t) std::array<char, 1024> memory{};
+        google::protobuf::Arena arena(memory.data(), memory.size());
         Command& command = *Command::default_instance().New(&arena);
         if (!command.ParseFromArray(payload.data(), static_cast<int>(payload.size())))
             return base::invalid_argument("cannot decode the command in a Raft log entry");
