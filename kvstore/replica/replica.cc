@@ -115,6 +115,11 @@ void Replica::Impl::carry_out(raft::Effects effects) {
 
 void Replica::Impl::write(raft::Effects* effects) {
     if (effects->ticket == 0) return;
+    Index done_with = machine.applied().index;
+    if (core->is_leader())
+        for (const auto& [id, progress] : core->progress())
+            if (id != options.id) done_with = std::min(done_with, progress.has());
+    wal->expect_reads_after(done_with);
     wal->append(effects->hard_state, effects->entries, core->log().commit(),
                 [this, ticket = effects->ticket] { written(ticket); });
 }

@@ -5,14 +5,21 @@
 
 #include <cerrno>
 #include <cstring>
+#include <utility>
 
 namespace raft {
 
 std::unique_ptr<DirectAppender> DirectAppender::open(const std::string& path) {
     const int fd = ::open(path.c_str(), O_WRONLY | O_CLOEXEC);
     if (fd < 0) return nullptr;
-    (void)::fcntl(fd, F_SETFL, O_DIRECT);
-    return std::unique_ptr<DirectAppender>(new DirectAppender(fd));
+    std::unique_ptr<DirectAppender> out(new DirectAppender(fd));
+    out->use_page_cache(false);
+    return out;
+}
+
+void DirectAppender::use_page_cache(bool wanted) {
+    if (std::exchange(wants_page_cache_, wanted) != wanted)
+        (void)::fcntl(fd_, F_SETFL, wanted ? 0 : O_DIRECT);
 }
 
 DirectAppender::~DirectAppender() {

@@ -26,6 +26,8 @@ class DirectAppender {
     DirectAppender(const DirectAppender&) = delete;
     DirectAppender& operator=(const DirectAppender&) = delete;
 
+    // Whether the next writes leave their bytes in the page cache. At first they do not.
+    void use_page_cache(bool wanted);
     // The offset at which the next bytes go.
     std::uint64_t end() const { return buffer_at_ + used_; }
     // Both return false, with errno set, if a write fails. The appender is then of no more use.
@@ -44,6 +46,7 @@ class DirectAppender {
     std::uint64_t buffer_at_ = 0;
     std::size_t used_ = 0;
     bool is_flushed_ = true;
+    bool wants_page_cache_ = true;
 };
 
 }  // namespace raft

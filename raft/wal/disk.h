@@ -1,7 +1,7 @@
 #pragma once
 // Disk: one directory of files as the write-ahead log sees it, with writes that run elsewhere.
-// Reads are synchronous (start-up, and old entries for a slow follower, which are read
-// ahead); writes are batches carried out in order on a disk thread. Implementations: PosixDisk
+// Reads are synchronous (start-up, and old entries for a slow follower, mostly from the page
+// cache); writes are batches carried out in order on a disk thread. Implementations: PosixDisk
 // (raft/wal/posix_disk.h) and the simulator's.
 //
 // A batch: first its creations, then its writes, then everything touched is made durable (files and
@@ -37,6 +37,8 @@ struct DiskBatch {
     std::vector<Write> writes;
     std::vector<std::string> removes;
     bool barrier = false;
+    // What it writes is likely to be read soon. Otherwise, no cache need keep it.
+    bool will_be_read = false;
 
     bool empty() const { return creates.empty() && writes.empty() && removes.empty(); }
 };

@@ -74,6 +74,7 @@ class Writer {
             TRY_VOID(make(create));
         // A direct write waits for the disk, so it counts as part of the sync.
         const auto start = std::chrono::steady_clock::now();
+        if (appender_) appender_->use_page_cache(batch.will_be_read);
         for (const auto& write : batch.writes)
             TRY_VOID(put(write));
         TRY_VOID(flush());
@@ -256,6 +257,7 @@ struct PosixDisk::Impl : std::enable_shared_from_this<PosixDisk::Impl> {
             move_all(job->batch.creates, w.batch.creates);
             move_all(job->batch.writes, w.batch.writes);
             move_all(job->batch.removes, w.batch.removes);
+            job->batch.will_be_read |= w.batch.will_be_read;
             job->done.push_back(std::move(w.done));
         } while (!queue.empty() && !queue.front().batch.barrier);
         if (job->batch.empty())  // nothing to write: only the order counts
@@ -398,10 +400,6 @@ base::Result<std::string> PosixDisk::read(const std::string& name, std::uint64_t
         if (n == 0) break;
         got += static_cast<std::size_t>(n);
     }
-    // A follower that catches up needs the following bytes next, and the loop should not wait for
-    // the disk then.
-    (void)::posix_fadvise(fd, static_cast<off_t>(offset + got), static_cast<off_t>(got + 1),
-                          POSIX_FADV_WILLNEED);
     ::close(fd);
     out.resize(got);
     return out;

@@ -19,6 +19,8 @@ namespace {
 constexpr std::uint64_t kFirstSegmentBytes = ReserveFiles::kBytes;
 // With room for fewer segments they are small.
 constexpr std::uint64_t kFewSegments = 8;
+// More than is usually in flight, and at most so much of a backlog is read from the disk.
+constexpr std::uint64_t kBacklogBytes = 2 << 20;
 }  // namespace
 
 base::Result<std::unique_ptr<Wal>> Wal::open(Disk& disk, WalOptions options,
@@ -100,7 +102,15 @@ void Wal::add_record(DiskBatch* batch, RecordType type, std::string_view head,
     s.used += need;
 }
 
+void Wal::expect_reads_after(Index index) {
+    has_backlog_ = index < base_.index;
+    if (has_backlog_ || index >= last_.index) return;
+    const Location first = location(index + 1);
+    has_backlog_ = end_lsn() - (segment_at(first).start_lsn + first.offset) > kBacklogBytes;
+}
+
 void Wal::submit(DiskBatch batch, Done done) {
+    batch.will_be_read = has_backlog_;
     // A segment is noted after it is durable, and before anything in it is acknowledged.
     if (!batch.creates.empty()) {
         disk_.submit(std::exchange(batch, {}), nullptr);
@@ -312,10 +322,13 @@ std::uint64_t Wal::end_of(Index index) const {
     const Location l = location(index);
     if (index < last_.index && location(index + 1).segment == l.segment)
         return location(index + 1).offset;
-    const auto segment = std::find_if(segments_.rbegin(), segments_.rend(),
-                                      [&](const Segment& s) { return s.sequence == l.segment; });
-    CHECK(segment != segments_.rend());
-    return segment->used;
+    return segment_at(l).used;
+}
+
+const Wal::Segment& Wal::segment_at(Location location) const {
+    const auto segment = std::ranges::lower_bound(segments_, location.segment, {}, &Segment::sequence);
+    CHECK(segment != segments_.end() && segment->sequence == location.segment);
+    return *segment;
 }
 
 std::uint64_t Wal::bytes() const {

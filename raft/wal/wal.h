@@ -68,6 +68,9 @@ class Wal final : public EntrySource {
     // first one's index on. `commit`: noted for the next start when there is something to write.
     void append(const std::optional<HardState>& hard, const std::vector<Entry>& entries,
                 Index commit, Done done);
+    // The entries after `index` are still needed, by the state machine or by a follower. While they
+    // are many, appends stay in the page cache, so that read() need not wait for the disk.
+    void expect_reads_after(Index index);
     // Writes `commit` by itself, unless it has been noted.
     void note_commit(Index commit);
     // Before a snapshot at `position` replaces the state machine's content.
@@ -126,6 +129,7 @@ class Wal final : public EntrySource {
     Location location(Index index) const { return locations_[index - base_.index - 1]; }
     // Where the entry's record ends in its segment, or what comes behind it begins.
     std::uint64_t end_of(Index index) const;
+    const Segment& segment_at(Location location) const;
     std::uint64_t end_lsn() const { return segments_.back().start_lsn + segments_.back().used; }
 
     Disk& disk_;
@@ -139,6 +143,7 @@ class Wal final : public EntrySource {
     std::deque<Position> runs_;       // where each term begins, after base_
     std::deque<std::pair<Index, Config>> configs_;
     Index commit_;
+    bool has_backlog_ = false;
     std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
 };
 

@@ -4,6 +4,7 @@
 
 #include <fcntl.h>
 #include <gtest/gtest.h>
+#include <sys/mman.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -15,6 +16,7 @@
 
 #include "base/random.h"
 #include "raft/wal/spare_file.h"
+#include "raft/wal/wal.h"
 
 namespace raft {
 namespace {
@@ -126,6 +128,7 @@ TEST_F(PosixDiskTest, AFileHoldsWhatWasWrittenAtAnySizeAndPlace) {
         create(name, bytes, expected);
         for (int round = 0; round < 20; ++round) {
             DiskBatch batch;
+            batch.will_be_read = random.below(3) == 0;
             for (auto writes = 1 + random.below(3); writes > 0; --writes) {
                 const std::array<std::uint64_t, 4> sizes = {1, 4096 - (expected.size() % 4096),
                                                             random.below(9000), (1 << 20) + 7};
@@ -139,6 +142,32 @@ TEST_F(PosixDiskTest, AFileHoldsWhatWasWrittenAtAnySizeAndPlace) {
             ASSERT_TRUE(content(name) == followed_by_zeros(expected, bytes)) << round;
         }
     }
+}
+
+// Otherwise, the loop would wait for the disk while a follower catches up.
+TEST_F(PosixDiskTest, ABacklogOfTheLogIsInThePageCache) {
+    WalRecovered recovered;
+    std::unique_ptr<Wal> wal;
+    loop_.run_and_wait([&] { wal = Wal::open(*disk_, {1, NodeId(1)}, &recovered, {}).value(); });
+    const auto payload = std::make_shared<const std::string>(1 << 20, 'x');
+    for (std::uint64_t i = 1; i <= 8; ++i) {
+        std::atomic<bool> done = false;
+        loop_.run_and_wait([&] {
+            wal->expect_reads_after(Index(1));
+            wal->append({}, {{Term(1), Index(i), EntryType::kData, payload}}, Index(0),
+                        [&done] { done = true; });
+        });
+        wait_for([&done] { return done.load(); });
+    }
+    loop_.run_and_wait([&] { wal.reset(); });
+    // The first segment is too small for an entry, and the first three entries are no backlog.
+    const int fd = ::open((directory_ / wal::segment_name(2)).c_str(), O_RDONLY);
+    void* const file = ::mmap(nullptr, 5 << 20, PROT_READ, MAP_SHARED, fd, 3 << 20);
+    std::vector<unsigned char> pages((5 << 20) / ::getpagesize());
+    ASSERT_EQ(::mincore(file, 5 << 20, pages.data()), 0);
+    EXPECT_EQ(std::ranges::count(pages, 0), 0);
+    ::munmap(file, 5 << 20);
+    ::close(fd);
 }
 
 TEST_F(PosixDiskTest, WhatAnEarlierProcessLeftIsRemoved) {
