@@ -69,12 +69,16 @@ endif
 
 pgo = get_option('pgo')
 assert(pgo == '' or cpp.get_id() == 'clang', '-Dpgo requires Clang')
+if pgo != ''
+  # A profile names a private function with its file's name, which is the same for all joined units, and without its directory.
+  add_project_arguments('-mllvm', '-static-func-full-module-prefix=false', language: 'cpp')
+endif
 if pgo == 'generate'
-  add_project_arguments('-fprofile-generate', language: 'cpp')
+  add_project_arguments('-fprofile-generate', '-fprofile-list=' + (meson.current_source_dir() / 'packaging/uninstrumented.txt'), language: 'cpp')
   add_project_link_arguments('-fprofile-generate', language: 'cpp')
 elif pgo != ''
   # Code that the training missed may be hot for a user, so it is not optimized for size.
-  # The warning is about functions that differ from the profile, such as main() of each test.
+  # The warning is about functions that have changed since the training, which are compiled without the profile.
   add_project_arguments('-fprofile-use=' + pgo, '-mllvm', '-pgso=false', '-Wno-backend-plugin', language: 'cpp')
   # Keeps the hot functions together.
   add_project_link_arguments('-Wl,-z,keep-text-section-prefix', language: 'cpp')
@@ -87,7 +91,7 @@ served = get_option('fast_datastore') ? ['optimization=1'] : []
 is_slowly_sanitized = get_option('optimization') == '0' and get_option('b_sanitize') != 'none'
 hot = is_slowly_sanitized ? ['optimization=1'] : served
 # What is on no request's way is optimized less than the rest.
-cold = get_option('optimization') == '0' or pgo != '' ? [] : ['optimization=1']
+cold = get_option('optimization') == '0' ? [] : ['optimization=1']
 # The code of commands is optimized for size, which compiles faster still.
 small = cold == [] ? [] : ['optimization=s']
 
@@ -147,15 +151,17 @@ is_static = with_programs and get_option('prefer_static')
 # Of what is built along, from subprojects/, where a system lacks a library.
 others = ['werror=false', 'warning_level=0']
 
+own_libraries = get_option('libraries')
+
 dep_threads = dependency('threads')
 # Time zones.
 dep_absl_time = dependency('absl_time', static: true, include_type: 'system')
 dep_boost = dependency('boost', version: '>=1.81', include_type: 'system')
 dep_openssl = dependency('openssl', version: '>=3.0', include_type: 'system')
-if get_option('openssl') != ''
+if own_libraries != ''
   # With the system's headers: a later 3.x has the same ABI, and the installed libraries must work with the system's.
   dep_openssl = declare_dependency(dependencies: dep_openssl.partial_dependency(compile_args: true, includes: true),
-    link_args: [get_option('openssl') / 'libssl.a', get_option('openssl') / 'libcrypto.a'])
+    link_args: [own_libraries / 'openssl/libssl.a', own_libraries / 'openssl/libcrypto.a'])
 endif
 dep_nghttp2 = dependency('libnghttp2', include_type: 'system', default_options: others)
 dep_spdlog = dependency('spdlog', static: false, include_type: 'system', default_options: others + ['tests=false', 'compile_library=true', 'external_fmt=enabled'])
@@ -169,6 +175,11 @@ if is_static
   dep_fmt = dep_fmt.partial_dependency(compile_args: true, includes: true)
   dep_spdlog = declare_dependency(compile_args: '-DSPDLOG_FMT_EXTERNAL')
 endif
+if own_libraries != ''
+  dep_isal = declare_dependency(compile_args: '-isystem' + (own_libraries / 'libisal/include'), link_args: own_libraries / 'libisal/libisal.a')
+elif with_programs
+  dep_isal = dependency('libisal', include_type: 'system')
+endif
 if with_store
   dep_protobuf = dependency('protobuf', version: '>=3.21', include_type: 'system', default_options: others)
   protoc = find_program('protoc')
@@ -176,13 +187,16 @@ if with_store
     # GCC finds a narrowing conversion in each map field that a current protoc generates.
     add_project_arguments('-Wno-conversion', language: 'cpp')
   endif
+endif
+if own_libraries != ''
+  subdir('packaging/leveldb')
+elif with_store
   dep_leveldb = cpp.find_library('leveldb', has_headers: 'leveldb/db.h', required: false)
   # It has no pkg-config file, so that Meson would not look for it itself.
   if not dep_leveldb.found() or 'leveldb' in get_option('force_fallback_for') or get_option('wrap_mode') == 'forcefallback'
     dep_leveldb = dependency('leveldb', include_type: 'system', default_options: others)
-  elif is_static
-    dep_leveldb = declare_dependency(dependencies: [dep_leveldb, cpp.find_library('snappy')])
   endif
+  dep_leveldb = [dep_leveldb, cpp.find_library('snappy', has_headers: 'snappy.h')]
 endif
 # The programs always have it.
 etcd_api = with_programs ? true : get_option('etcd_api').require(with_store and not has_coroutine_bugs,
@@ -196,9 +210,6 @@ if with_programs
   dep_libyaml = dependency('yaml-0.1', include_type: 'system', default_options: others)
   # Static: only its secretbox is used, and the package needs no further library.
   dep_sodium = dependency('libsodium', static: true, include_type: 'system')
-  isal = get_option('isal')
-  dep_isal = isal == '' ? dependency('libisal', include_type: 'system') \
-    : declare_dependency(compile_args: '-isystem' + (isal / 'include'), link_args: isal / 'libisal.a')
   dep_cli = dependency('CLI11', include_type: 'system', default_options: others)
   # The programs allocate by jemalloc; sanitizers bring their own allocator.
   dep_jemalloc = get_option('b_sanitize') == 'none' ? dependency('jemalloc', required: false, include_type: 'system') : dependency('', required: false)

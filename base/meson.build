@@ -29,7 +29,9 @@ if with_programs
     # mold overwrites an existing output in place. Without a filler, version 2.37 leaves old relocations in it.
     link_args = ['-Wl,--filler=0x00']
     if host_machine.cpu_family() == 'x86_64'
-      link_args += ['-Wl,--gc-sections', '-Wl,--icf=safe', '-Wl,-z,pack-relative-relocs']
+      link_args += ['-Wl,--gc-sections', '-Wl,-z,pack-relative-relocs']
+      # mold 1.10 crashes when it folds instrumented code.
+      link_args += pgo == 'generate' ? [] : '-Wl,--icf=safe'
     endif
     program_dep = declare_dependency(link_args: ['-static-pie'] + cpp.get_supported_link_arguments(link_args),
       link_whole: static_library('static_runtime', 'static_runtime.cc', time_zones, dependencies: [base_dep, dep_absl_time]))

@@ -80,10 +80,8 @@ def around_table(page: pathlib.Path) -> tuple[str, str]:
     return text[: tables[0].start()], text[tables[0].end() :]
 
 
-def default_build_commit(programs: pathlib.Path) -> str:
+def commit_of(programs: pathlib.Path) -> str:
     """The commit that the binary reports, with .dirty if it was built from uncommitted changes."""
-    if "-Dpgo=" in (programs.parent / "asked").read_text():
-        raise Failure("the table describes the default build: run this command without PGO=1")
     version = run(programs / "coxswain", "--version")
     commit = re.search(r"\.g([0-9a-f]+(\.dirty)?)", version)
     if commit is None:
@@ -100,7 +98,7 @@ def main() -> None:
     signal.signal(signal.SIGTERM, signal.default_int_handler)
     planes = cluster.parse_options(["--scenarios=small,upstream", "--phases=pods", *["--nodes=5"] * options.smoke])
     stores = store.parse_options(["--scale=0.02", "--keys=10000"] if options.smoke else [])
-    commit = default_build_commit(planes.bin)
+    commit = commit_of(planes.bin)
     for page in PAGES:
         around_table(page)  # fails before the measurements
     figures: list[Figure] = []

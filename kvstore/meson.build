@@ -8,7 +8,7 @@ sources = files(
   'mvcc/record_cursor.cc', 'mvcc/response_memory.cc', 'mvcc/rests.cc', 'mvcc/schema.cc', 'mvcc/snapshot.cc', 'mvcc/snapshot_parser.cc', 'mvcc/space.cc', 'mvcc/store.cc',
   'mvcc/system_env.cc', 'mvcc/tables_env.cc', 'mvcc/unfinished.cc', 'mvcc/validate.cc')
 kv_core_lib = static_library('kvstore_core', sources,
-  override_options: hot, dependencies: [base_dep, kv_proto_dep, dep_leveldb, cpp.find_library('snappy', has_headers: 'snappy.h')])
+  override_options: hot, dependencies: [base_dep, kv_proto_dep, dep_leveldb])
 kv_core_dep = declare_dependency(link_with: kv_core_lib, dependencies: [base_dep, kv_proto_dep, dep_leveldb])
 
 sources = files(
@@ -71,11 +71,6 @@ kv_etcd_api_lib = static_library('kvstore_etcd_api', 'assembly/etcd_api.cc', bui
 kv_etcd_api_dep = declare_dependency(link_with: kv_etcd_api_lib, dependencies: [kv_ports_dep, kv_embedded_dep])
 if not with_programs
   subdir_done()
-endif
-
-if is_static
-  program_dep = [program_dep, declare_dependency(link_args: '-Wl,--wrap=_ZN7leveldb6crc32c6ExtendEjPKcm',
-    link_whole: static_library('leveldb_crc32c', 'mvcc/leveldb_crc32c.cc', dependencies: base_dep))]
 endif
 
 # Clients that record what they see under faults, and the checks of that history.

@@ -33,15 +33,22 @@ pkg.generate(filebase: 'coxswain-raft', name: 'Coxswain Raft', description: 'A R
   subdirs: 'coxswain', extra_cflags: ['-pthread'] + asio_args, libraries: ['-L${libdir}', '-lcoxswain-raft', '-pthread'],
   requires: ['openssl >= 3.0', 'spdlog', 'fmt', 'libnghttp2', 'zlib'])
 if with_store
-  archives += static_library('coxswain-kvstore', install: true, build_by_default: false,
-    link_whole: [kv_proto_lib, kv_core_lib, kv_node_lib, kv_backup_lib, kv_restore_lib, kv_member_lib, kv_embedded_lib])
+  # Not link_whole, which would add all that they link with, such as our own LevelDB.
+  objects = []
+  foreach library : [kv_proto_lib, kv_core_lib, kv_node_lib, kv_backup_lib, kv_restore_lib, kv_member_lib, kv_embedded_lib]
+    objects += library.extract_all_objects(recursive: false)
+  endforeach
+  archives += static_library('coxswain-kvstore', objects: objects, install: true, build_by_default: false)
   pkg.generate(filebase: 'coxswain-kvstore', name: 'Coxswain store', description: 'An embedded, replicated key-value datastore with revisions, leases and watches', version: version,
     subdirs: 'coxswain', libraries: ['-L${libdir}', '-lcoxswain-kvstore', '-lleveldb', '-lsnappy'],
     requires: ['coxswain-raft = ' + version, 'protobuf >= 3.21'])
 endif
 if with_etcd_api
-  archives += static_library('coxswain-etcd', install: true, build_by_default: false,
-    link_whole: [kv_password_lib, kv_server_lib, kv_ports_lib, kv_etcd_api_lib])
+  objects = []
+  foreach library : [kv_password_lib, kv_server_lib, kv_ports_lib, kv_etcd_api_lib]
+    objects += library.extract_all_objects(recursive: false)
+  endforeach
+  archives += static_library('coxswain-etcd', objects: objects, install: true, build_by_default: false)
   pkg.generate(filebase: 'coxswain-etcd', name: 'Coxswain etcd API', description: 'The etcd v3 API for an embedded datastore', version: version,
     subdirs: 'coxswain', libraries: ['-L${libdir}', '-lcoxswain-etcd', '-lboost_json', '-lcrypt'], requires: 'coxswain-kvstore = ' + version)
 endif

@@ -24,7 +24,8 @@ COMPILED_IN = (
     *("/usr/include/" + name for name in ("CLI/CLI.hpp", "boost/version.hpp", "fmt/format.h", "spdlog/spdlog.h")),
     "/usr/share/zoneinfo/tzdata.zi",
 )
-BUILT_FROM_SOURCE = ("libisal", "openssl")  # by make_library
+OWN_ARCHIVES = {"libisal", "openssl"}
+BUILT_FROM_SOURCE = ("leveldb", "libisal", "openssl", "snappy")  # by make_library
 IMPLICIT_ARCHIVES = ("libc.a", "libgcc.a", "libstdc++.a")
 
 
@@ -53,7 +54,7 @@ def linked_packages(build: pathlib.Path) -> list[str]:
     paths += [output(lines.split()[0], "-print-file-name=" + name) for name in IMPLICIT_ARCHIVES]
     archives = {pathlib.Path(path).resolve() for path in paths}
     own = {path for path in archives if path.is_relative_to(CACHE.resolve())}
-    if "-static-pie" not in lines or {path.parent.name for path in own} != set(BUILT_FROM_SOURCE):
+    if "-static-pie" not in lines or {path.parent.name for path in own} != OWN_ARCHIVES:
         sys.exit(f"the programs in {build} are not linked as a release; build them with tools/dev build")
     owners = output("dpkg-query", "-S", *(archives - own), *COMPILED_IN)
     return sorted({line.split(":")[0] for line in owners.splitlines()})

@@ -68,13 +68,15 @@ def write_unit(build: pathlib.Path, unit: list[Source], first: re.Match[str], in
     """Writes its source file, and returns its statement.
 
     It takes the object of its first file, because Meson deletes each output that its own build.ninja lacks.
+    All units have the same file name, so that the profile still knows a private function that moves to another.
     """
-    path = build / "joined" / first["object"].removesuffix(".o").replace("/", "_")
+    path = build / "joined" / first["object"].replace("/", "_") / "joined.cc"
+    path.parent.mkdir(exist_ok=True)
     text = "\n".join(join_sources.lines_of(unit)) + "\n"
     if not path.exists() or path.read_text() != text:
         path.write_text(text)
     rest = first["rest"].removeprefix(" | ") if first["rest"].startswith(" | ") else first["rest"].lstrip(" ")
-    return f"build {first['object']}: cpp_COMPILER joined/{path.name} | {' '.join(inputs)} {rest}"
+    return f"build {first['object']}: cpp_COMPILER {path.relative_to(build)} | {' '.join(inputs)} {rest}"
 
 
 def joined(build: pathlib.Path, manifest: str) -> str:

@@ -1,18 +1,17 @@
 # shellcheck shell=bash
 # The build directories, and the Meson options of each.
 
-PROFILE=""  # of PGO=1, once release has trained it
-
 # configure DIR: sets it up, again if the compiler, the options or the optional libraries have changed.
 configure() {
     local dir=$1 options
     local sanitizers=("-Db_sanitize=address,undefined" -Dplanted_bugs=true -Dfuzz=true)
     # With the libraries' -fPIC, the programs share their precompiled headers (tools/run_compiler).
-    local flags=-fPIC
+    local flags=-fPIC profile=""
+    [[ -n $CONDA || $CXX != *clang* || ! $dir =~ ^build(-arm64)?$ ]] || profile=$(unpack_profile "$dir")
     case $dir in
         # conda-forge has only shared libraries.
         build) options=(-Dtests=disabled)
-            [ -n "$CONDA" ] || options=(-Dprefer_static=true -Dopenssl="$(own_libraries)/openssl" -Disal="$(own_libraries)/libisal" ${PROFILE:+"-Dpgo=$PROFILE"}) ;;
+            [ -n "$CONDA" ] || options=(-Dprefer_static=true -Dlibraries="$(own_libraries)" -Dpgo="$profile") ;;
         # Of up and test.
         build-quick) options=(-Doptimization=0 -Dfast_datastore=true -Db_staticpic=false) flags="" ;;
         build-dev) options=(-Doptimization=0) flags="" ;;
@@ -25,10 +24,10 @@ configure() {
         build-fuzz) options=(-Doptimization=1 "${sanitizers[@]}") flags+=" -w -g1 -fno-sanitize-coverage=trace-cmp" ;;
         build-planted) options=(-Dplanted_bugs=true) ;;
         build-coverage) options=(-Doptimization=0 -Dcoverage=true) ;;
-        build-train) options=(-Dpgo=generate) ;;
+        build-train) options=(-Dprefer_static=true -Dlibraries="$(own_libraries)" -Dpgo=generate) ;;
         # The last option and the flag keep variables out of the GOT, of which static glibc can address only 4,096 entries on arm64.
-        build-arm64) options=(--cross-file .cache/arm64/cross.ini -Dprefer_static=true -Dopenssl="$PWD/.cache/arm64/openssl"
-            -Disal="$PWD/.cache/arm64/libisal" -Dtests=disabled -Db_staticpic=false) flags=-fdirect-access-external-data ;;
+        build-arm64) options=(--cross-file .cache/arm64/cross.ini -Dprefer_static=true -Dlibraries="$PWD/.cache/arm64"
+            -Dpgo="$profile" -Dtests=disabled -Db_staticpic=false) flags=-fdirect-access-external-data ;;
     esac
     options+=("-Dcpp_args=$flags ${CXXFLAGS:-}")
     # The edit loop compiles file by file. The few units of the other builds would not repay a header for each target.
@@ -63,11 +62,6 @@ run_ninja() {
 # release [TARGET...]: builds in build/, as the packages are built.
 release() {
     need @compiler
-    case "${PGO:-0}" in
-        0) ! grep -qs -- -Dpgo= build/asked || say "rebuilding without profile-guided optimization, because PGO is not 1" ;;
-        1) train ;;
-        *) usage "PGO must be 0 or 1, not '$PGO'" ;;
-    esac
     configure build
     if [ -n "$CONDA" ]; then
         clean_after_update build "$(cat tools/environment.yml)"
@@ -85,17 +79,16 @@ link_programs() {
     for p in coxswain coxctl; do [ ! -x "$1/tools/$p" ] || ln -sfr "$1/tools/$p" "build/bin/$p"; done
 }
 
-# Trains an instrumented build if it has changed, and sets PROFILE.
-train() {
-    [ -z "$CONDA" ] || usage "PGO=1 is not supported with TOOLCHAIN=conda"
-    need nghttp2-server @clients @sanitizers
-    compile build-train bin bench/api_load
-    # Ninja does not track the profile's contents, so each one has another name.
-    PROFILE=$PWD/build-train/$(cat build-train/tools/coxswain bench/*.py | md5sum | cut -c1-12).profdata
-    [ ! -f "$PROFILE" ] || return 0
-    say "running the training workloads"
-    rm -f build-train/*.profdata
-    PATH=/usr/lib/llvm-$LLVM/bin:$PATH python3 bench/train.py build-train "$PROFILE" >&2
+# unpack_profile DIR: prints its name there. Ninja does not track its contents, so each profile has another name.
+unpack_profile() {
+    local name
+    name=$(md5sum <packaging/profile.xz | cut -c1-12).profdata
+    if [ ! -f "$1/$name" ]; then
+        mkdir -p "$1" && rm -f "$1"/*.profdata
+        xz -dc packaging/profile.xz >"$1/partial.profdata" || fail "cannot unpack packaging/profile.xz into $1"
+        mv "$1/partial.profdata" "$1/$name"
+    fi
+    echo "$name"
 }
 
 # clean_after_update DIR VERSIONS: packages keep their files' old times, so Ninja alone would link the outdated library.
@@ -110,13 +103,13 @@ clean_after_update() {
 
 own_libraries() { echo "$PWD/.cache/$(dpkg --print-architecture)"; }
 need_own_libraries() {
-    [ "$(own_libraries)/libisal/version" -nt packaging/make_library ] || build_libraries "$(dpkg --print-architecture)"
+    [ "$(own_libraries)/snappy/version" -nt packaging/make_library ] || build_libraries "$(dpkg --print-architecture)"
 }
 
 # build_libraries ARCHITECTURE COMPILER-FLAG...: those that are not Debian's binaries. Each is built again if there is an update.
 build_libraries() {
     local name
-    for name in openssl libisal; do
+    for name in openssl libisal leveldb snappy; do
         say "building $name for $1"
         packaging/make_library $name ".cache/$1/$name" "$1" "clang-$LLVM" "${@:2}"
     done
