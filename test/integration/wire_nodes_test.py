@@ -115,7 +115,7 @@ def each_node_has_the_identities_and_watches_of_a_kubelet_and_a_proxy():
     shared = [("services", "spec.clusterIP!=None"), ("endpointslices",), ("servicecidrs",)]
     wanted = {**dict.fromkeys(shared, 2), **{("nodes", f"metadata.name={node}"): 1 for node in NODES}}
     becomes("the proxies' watches", lambda: selected(PROXY, "watch"), wanted)
-    equal(connections(), 4)
+    becomes("the surplus connections have closed", connections, 4)
 
 
 def a_pod_starts_with_the_requests_of_a_kubelet():
@@ -170,7 +170,7 @@ def a_node_opens_another_connection_for_more_than_100_watches():
     volumes = [{"name": f"v{i}", "configMap": {"name": f"c{i}", "optional": True}} for i in range(110)]
     create("Pod", "many", spec={"nodeName": NODES[1], "containers": [CONTAINER], "volumes": volumes})
     reported(pods=1, watches=131)
-    equal(connections(), 5)
+    becomes("the surplus connections have closed", connections, 5)
     cluster.kubectl("delete", "pod", "many")
     reported(pods=0, watches=20)
 
