@@ -1,8 +1,9 @@
 #!/usr/bin/env python3
 """Runs short workloads on an instrumented build, and writes the profile for profile-guided optimization (PGO).
 
-Code that these workloads never reach is compiled without a profile, so each hot path needs one. Their sizes and mixes
-are not those of the benchmarks, which would otherwise be flattered.
+Code that these workloads never reach is compiled without a profile, so each hot path needs one. A benchmark is
+flattered by a profile of its own load. So the datastore's loads have their own sizes and mixes. The control plane's are
+the benchmarks', at other sizes.
 """
 
 import argparse
@@ -77,7 +78,7 @@ def main() -> None:
         run("llvm-profdata", "merge", "--sparse", "-o", scratch / "merged", *scratch.glob("*.profraw"))
         packed = lzma.compress((scratch / "merged").read_bytes(), preset=9 | lzma.PRESET_EXTREME)
     if len(packed) > MAX_PROFILE_BYTES:
-        sys.exit(f"train: the profile has {len(packed):,} bytes, and the repository takes {MAX_PROFILE_BYTES:,}")
+        sys.exit(f"train: the profile has {len(packed):,} bytes, but the limit is {MAX_PROFILE_BYTES:,}")
     options.profile.write_bytes(packed)
 
 

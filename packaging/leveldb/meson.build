@@ -1,4 +1,4 @@
-# The LevelDB and Snappy of the static programs. No profile can reach Debian's builds, and its LevelDB has the assertions on.
+# The LevelDB and Snappy of the static programs. Debian builds them without a profile, and LevelDB with its assertions.
 headers = ['-isystem' + (own_libraries / 'leveldb/source/include'), '-isystem' + (own_libraries / 'snappy/source')]
 features = ['-DLEVELDB_PLATFORM_POSIX']
 foreach name : ['CRC32C', 'FDATASYNC', 'O_CLOEXEC', 'SNAPPY', 'ATTRIBUTE_ALWAYS_INLINE', 'BUILTIN_CTZ', 'BUILTIN_EXPECT', 'BUILTIN_PREFETCH']
