@@ -17,7 +17,9 @@ std::string pong(bool is_removed, std::string_view directory = {}) {
 
 using Inbound = TcpPeers::Impl::Inbound;
 
-Inbound::Inbound(std::shared_ptr<Impl> owner) : owner_(std::move(owner)), patience_(owner_->loop) {}
+Inbound::Inbound(std::shared_ptr<Impl> owner) : owner_(std::move(owner)), patience_(owner_->loop) {
+    reader_.set_limit(kMaxHello);
+}
 
 void Inbound::start(std::shared_ptr<net::Transport> transport) {
     transport_ = std::move(transport);
@@ -74,14 +76,11 @@ void Inbound::on_end(const base::Error& why) {
 void Inbound::on_data(std::string_view bytes) {
     auto self = shared_from_this();
     if (received_bytes_ != nullptr) received_bytes_->add(bytes.size());
-    const base::Status status = reader_.feed(bytes, greeted_ ? kMaxFrame : kMaxHello,
-                                             [this](FrameKind kind, std::string_view body) {
-                                                 // Closed from within an earlier frame of this
-                                                 // read.
-                                                 if (!transport_)
-                                                     return base::Status(base::cancelled("closed"));
-                                                 return on_frame(kind, body);
-                                             });
+    const base::Status status = reader_.feed(bytes, [this](FrameKind kind, std::string_view body) {
+        // Closed from within an earlier frame of this read.
+        if (!transport_) return base::Status(base::cancelled("closed"));
+        return on_frame(kind, body);
+    });
     if (!status && transport_) end(status.error().message);
 }
 
@@ -143,6 +142,7 @@ base::Status Inbound::on_frame(FrameKind kind, std::string_view body) {
     if (!greeted_) {
         if (kind != FrameKind::kHello)
             return base::invalid_argument("the first frame is not a handshake");
+        reader_.set_limit(kMaxFrame);
         return on_hello(body);
     }
     if (stream_ != 0) return on_snapshot_frame(kind, body);

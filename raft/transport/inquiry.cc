@@ -52,7 +52,7 @@ class Question final : public net::TransportOwner, public std::enable_shared_fro
             finish(kind == FrameKind::kMembership ? decode_report(body) : std::nullopt);
             return base::Status();
         };
-        if (!reader_.feed(bytes, kMaxFrame, take)) finish(std::nullopt);
+        if (!reader_.feed(bytes, take)) finish(std::nullopt);
     }
     void on_eof() override { finish(std::nullopt); }
     void fill(std::string* out) override { out->append(std::exchange(out_, {})); }

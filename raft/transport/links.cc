@@ -222,7 +222,7 @@ void Link::on_pong(std::string_view version) {
 // A member that does not know us yet answers on our own connection.
 void Link::on_data(std::string_view bytes) {
     const base::Status status =
-        reader_.feed(bytes, kMaxFrame, [this](FrameKind kind, std::string_view body) {
+        reader_.feed(bytes, [this](FrameKind kind, std::string_view body) {
             if (kind == FrameKind::kPong) {
                 on_pong(body);
                 return base::Status();

@@ -166,7 +166,7 @@ void SnapshotSender::on_data(std::string_view bytes) {
     base::Status answer;
     bool answered = false;
     const base::Status status =
-        reader_.feed(bytes, kMaxFrame, [&](FrameKind kind, std::string_view body) {
+        reader_.feed(bytes, [&](FrameKind kind, std::string_view body) {
             if (kind == FrameKind::kSnapshotTaken) return on_taken(body);
             if (kind != FrameKind::kSnapshotDone)
                 return base::Status(base::invalid_argument("unexpected frame"));

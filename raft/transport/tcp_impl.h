@@ -25,9 +25,12 @@ class FrameReader {
   public:
     // Calls `f(kind, body)` for each whole frame; stops at its first error, or at a bad frame.
     template <class F>
-    base::Status feed(std::string_view bytes, std::size_t limit, F f);
+    base::Status feed(std::string_view bytes, F f);
+    // The longest body from the next frame on, even if `f` calls it.
+    void set_limit(std::size_t bytes) { limit_ = bytes; }
 
   private:
+    std::size_t limit_ = kMaxFrame;
     std::string rest_;
 };
 
@@ -239,7 +242,7 @@ class TcpPeers::Impl::SnapshotSender final : public net::TransportOwner,
 };
 
 template <class F>
-base::Status FrameReader::feed(std::string_view bytes, std::size_t limit, F f) {
+base::Status FrameReader::feed(std::string_view bytes, F f) {
     if (!rest_.empty()) {
         rest_.append(bytes);
         bytes = rest_;
@@ -252,7 +255,7 @@ base::Status FrameReader::feed(std::string_view bytes, std::size_t limit, F f) {
             status = header.error();
             break;
         }
-        if (header->length > limit) {
+        if (header->length > limit_) {
             status = base::invalid_argument("frame too long");
             break;
         }

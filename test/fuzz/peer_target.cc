@@ -69,7 +69,7 @@ void run(std::string_view input) {
             (void)decode_change_request(body);
             return base::Status();
         };
-        if (!reader.feed(bytes, kMaxFrame, took)) break;
+        if (!reader.feed(bytes, took)) break;
     }
     through_core(messages);
 }

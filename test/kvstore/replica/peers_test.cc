@@ -252,6 +252,33 @@ TEST_F(PeersTest, AnEarlierStreamOfTheSameMemberIsNotMixedWithTheNewOne) {
     loop_.run_and_wait([&] { EXPECT_EQ(receiver_.complete, std::vector<std::string>{"newer"}); });
 }
 
+// What is queued while a link dials leaves with its Hello.
+TEST_F(PeersTest, OnlyTheHelloMustBeShort) {
+    const auto large = std::make_shared<const std::string>(4096, 'x');
+    std::string hello;
+    append_frame(&hello, FrameKind::kHello, encode_hello({9, NodeId(2), NodeId(1)}));
+    std::string append;
+    append_message_frame(&append, {.type = MessageType::kAppend,
+                                   .from = NodeId(2),
+                                   .to = NodeId(1),
+                                   .entries = {{Term(1), Index(1), EntryType::kData, large}}});
+    Sender member;
+    member.socket.connect({boost::asio::ip::make_address("127.0.0.1"), peers_->port()});
+    boost::asio::write(member.socket, boost::asio::buffer(hello + append));
+    wait_until([&] { return receiver_.messages.size() == 1; });
+
+    Sender stranger;
+    stranger.socket.connect({boost::asio::ip::make_address("127.0.0.1"), peers_->port()});
+    boost::asio::write(stranger.socket, boost::asio::buffer(append.data(), kFrameHeader));
+    stranger.socket.non_blocking(true);
+    wait_until([&] {
+        boost::system::error_code error;
+        char byte = 0;
+        stranger.socket.read_some(boost::asio::buffer(&byte, 1), error);
+        return error != boost::asio::error::would_block;
+    });
+}
+
 TEST_F(PeersTest, AMemberOfAnOlderReleaseIsRefused) {
     Sender old;
     old.socket.connect({boost::asio::ip::make_address("127.0.0.1"), peers_->port()});
