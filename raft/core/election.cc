@@ -273,7 +273,12 @@ void Core::handle_vote_request(const Message& m) {
     Message answer = make(pre ? MessageType::kPreVoteResponse : MessageType::kVoteResponse, m.from);
     answer.reject = !grant;
     if (grant) answer.term = m.term;
-    if (pre) return send(std::move(answer));
+    if (pre) {
+        send(std::move(answer));
+        // The sender cannot win, so the election need not wait for this member's timer.
+        if (!is_up_to_date && leader_ != kNobody && !heard_from_leader()) campaign(true, false);
+        return;
+    }
     if (grant) {
         hard_.vote = m.from;
         election_elapsed_ = 0;
