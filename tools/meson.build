@@ -20,7 +20,7 @@ elif served != []
       kv_replica_lib, kv_host_lib, kv_node_lib, kv_server_lib]
     server_first += library.extract_all_objects(recursive: false)
   endforeach
-  foreach library : [base_lib, net_lib, kv_proto_lib, generator_lib]
+  foreach library : [base_lib, net_lib, kv_proto_lib, api_wire_lib, generator_lib]
     client_first += library.extract_all_objects(recursive: false)
   endforeach
 endif
