@@ -58,11 +58,11 @@ std::uint64_t promising_seed(std::string_view bug) {
         {"commit-old-term", 5543},            {"watch-loses-delete", 3035},
         {"stalled-leader-revokes", 3505},     {"tail-cut-too-far", 3338},
         {"snapshot-not-atomic", 4242},        {"vote-for-old-log", 3061},
-        {"aside-seen-early", 3276},           {"emptied-votes", 3913},
+        {"aside-seen-early", 3291},           {"emptied-votes", 3913},
         {"same-origin", 3273},                {"rolled-back-votes", 3470},
         {"election-starts-over", 3048},       {"read-starts-over", 3032},
         {"control-behind-bulk", 3040},        {"state-takes-log", 3927},
-        {"unnamed-terms", 4251},              {"commits-ignored", 5170},
+        {"unnamed-terms", 4481},              {"commits-ignored", 5170},
         {"repair-counts-itself", 13477},      {"repair-unconfirmed", 3577},
         {"lease-by-own-setting", 4449},       {"promise-forgotten", 9644}};
     const auto found = kSeeds.find(bug);
