@@ -210,12 +210,6 @@ base::Result<RolloutPlan> plan_rollout(const PlanInput& in) {
         auto one = plan_node(in, plan.record, node);
         if (!one) return one.error().with_context(name);
         plan.nodes[name] = std::move(*one);
-        // The absent ones probably run the same release.
-        if (node.files.bases.empty() && !in.absent.empty() && to != plan.from)
-            plan.hazards.push_back(
-                fmt::format("{} runs a release that does not catch up with a change that it has "
-                            "missed, and so may {}. Start all members first.",
-                            name, fmt::join(in.absent, ", ")));
     }
     if (stored.rollout.id.empty() || stored.rollout.to != to) TRY_VOID(add_override_hazards(&plan));
     TRY_VOID(check_encryption_plan(plan));
