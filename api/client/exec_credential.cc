@@ -32,11 +32,7 @@ base::Status run_exec_plugin(ExecPlugin plugin, net::ClientOptions* out) {
         json_text({{"kind", "ExecCredential"}, {"apiVersion", plugin.api_version}, {"spec", spec}});
     TRY(const std::string text, output_of(plugin));
     const auto response = parse_json(text, Budget()).value_or(parse_yaml(text).value_or(nullptr));
-    const auto field = [&](std::string_view pointer) {
-        boost::system::error_code ec;
-        const auto* found = response.find_pointer(pointer, ec);
-        return found != nullptr && found->is_string() ? std::string(found->get_string()) : "";
-    };
+    const auto field = [&](std::string_view pointer) { return string_at(response, pointer); };
     if (field("/kind") != "ExecCredential" || field("/apiVersion") != plugin.api_version)
         return base::invalid_argument("its output is no ExecCredential of " + plugin.api_version);
     out->bearer_token = field("/status/token");

@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <filesystem>
 
+#include "api/codec/json.h"
 #include "api/codec/yaml.h"
 #include "api/kinds/kind.h"
 #include "api/scheme.h"
@@ -33,27 +34,15 @@ base::Result<ManifestFiles> read_manifest_files(const std::string& directory) {
     return out;
 }
 
-// Null if it is missing.
-boost::json::value manifest_field(const boost::json::value& value, std::string_view pointer) {
-    boost::system::error_code missing;
-    const auto* found = value.find_pointer(pointer, missing);
-    return found != nullptr ? *found : nullptr;
-}
-
-std::string manifest_text(const boost::json::value& value, std::string_view pointer) {
-    const auto found = manifest_field(value, pointer);
-    return found.is_string() ? std::string(found.get_string()) : "";
-}
-
 // A manifest must not depend on an object that the API can change.
 base::Status check_self_contained(const boost::json::value& manifest) {
     for (const std::string field : {"paramKind", "paramRef"})
-        if (!manifest_field(manifest, "/spec/" + field).is_null())
+        if (!api::value_at(manifest, "/spec/" + field).is_null())
             return base::invalid_argument("spec." + field +
                                           ": a static manifest cannot have parameters");
-    if (const auto webhooks = manifest_field(manifest, "/webhooks"); webhooks.is_array())
+    if (const auto& webhooks = api::value_at(manifest, "/webhooks"); webhooks.is_array())
         for (const auto& webhook : webhooks.get_array())
-            if (!manifest_field(webhook, "/clientConfig/service").is_null())
+            if (!api::value_at(webhook, "/clientConfig/service").is_null())
                 return base::invalid_argument(
                     "clientConfig.service: a static webhook must use clientConfig.url");
     return {};
@@ -95,18 +84,18 @@ class ManifestParser {
     }
 
     base::Status add_document(const boost::json::value& document) {
-        const std::string kind = manifest_text(document, "/kind");
+        const std::string kind = api::string_at(document, "/kind");
         if (!kind.ends_with("List")) {
             const auto added = add_object(document, kind);
             if (added) return {};
             return added.error().with_context(
-                fmt::format("{} {:?}", kind, manifest_text(document, "/metadata/name")));
+                fmt::format("{} {:?}", kind, api::string_at(document, "/metadata/name")));
         }
-        auto items = manifest_field(document, "/items");
+        auto items = api::value_at(document, "/items");
         if (!items.is_array()) return base::invalid_argument(kind + ": items: must be a list");
         for (auto& item : items.get_array()) {
             if (kind != "List" && item.is_object()) {
-                item.get_object().emplace("apiVersion", manifest_text(document, "/apiVersion"));
+                item.get_object().emplace("apiVersion", api::string_at(document, "/apiVersion"));
                 item.get_object().emplace("kind", kind.substr(0, kind.rfind("List")));
             }
             TRY_VOID(add_document(item));
@@ -133,7 +122,7 @@ class ManifestParser {
         TRY_VOID(first_error(errors));
         if (!objects_.emplace(std::pair(kind, name), std::move(object)).second)
             return base::invalid_argument("metadata.name: another manifest has this name");
-        if (kind != kind_) policy_names_[name] = manifest_text(manifest, "/spec/policyName");
+        if (kind != kind_) policy_names_[name] = api::string_at(manifest, "/spec/policyName");
         return {};
     }
 

@@ -6,6 +6,7 @@
 #include <map>
 
 #include "api/codec/bounded.h"
+#include "api/codec/json.h"
 #include "api/conditions.h"
 
 namespace apiserver {
@@ -29,23 +30,14 @@ bool has_ready(const EndpointSlice& slice, std::string_view port_name) {
            });
 }
 
-json::value text_of(const json::object& from, std::string_view key) {
-    const auto* found = from.if_contains(json::string_view(key.data(), key.size()));
-    return found != nullptr && found->is_string() ? *found : json::value("");
-}
-
-json::string string_of(std::string_view text) {
-    return json::string(text.data(), text.size());
-}
-
 // What is said of its kind's group holds when its version is said, too.
 json::object response_kind(const json::object& resource, std::string_view group,
                            std::string_view version) {
-    json::object out{{"kind", text_of(resource, "kind")}};
-    const json::value said = text_of(resource, "version");
-    const bool is_foreign = !said.as_string().empty();
-    out["group"] = is_foreign ? text_of(resource, "group") : json::value(string_of(group));
-    out["version"] = is_foreign ? said : json::value(string_of(version));
+    json::object out{{"kind", api::string_member(resource, "kind")}};
+    const std::string said = api::string_member(resource, "version");
+    const bool is_foreign = !said.empty();
+    out["group"] = is_foreign ? api::string_member(resource, "group") : group;
+    out["version"] = is_foreign ? said : version;
     return out;
 }
 
@@ -58,7 +50,7 @@ void copy_list(const json::object& from, const char* key, json::object* to) {
 json::object checked_entry(const json::object& from) {
     json::object out;
     for (const char* key : {"resource", "subresource", "scope", "singularResource"})
-        if (from.contains(key)) out[key] = text_of(from, key);
+        if (from.contains(key)) out[key] = api::string_member(from, key);
     for (const char* key : {"verbs", "shortNames", "categories"})
         copy_list(from, key, &out);
     const auto* kind = from.if_contains("responseKind");
@@ -136,7 +128,7 @@ base::Result<json::array> read_resources(std::string_view list, std::string_view
             json::object entry{{"resource", name},
                                {"responseKind", response_kind(resource, group, version)},
                                {"scope", is_namespaced ? "Namespaced" : "Cluster"},
-                               {"singularResource", text_of(resource, "singularName")}};
+                               {"singularResource", api::string_member(resource, "singularName")}};
             for (const char* key : {"verbs", "shortNames", "categories"})
                 copy_list(resource, key, &entry);
             at[name] = out.size();

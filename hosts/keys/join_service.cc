@@ -2,6 +2,7 @@
 
 #include <boost/json.hpp>
 
+#include "api/codec/json.h"
 #include "base/bytes.h"
 #include "base/file.h"
 #include "base/log.h"
@@ -45,16 +46,14 @@ base::Result<std::string> certify_kubelet(const HostFiles& files, net::Exchange&
                                           const std::string& body, bool is_for_dns) {
     boost::system::error_code ec;
     const auto request = boost::json::parse(body, ec);
-    const auto field = [&](const char* pointer) {
-        const auto* value = request.find_pointer(pointer, ec);
-        return value != nullptr && value->is_string() ? std::string(value->get_string()) : "";
-    };
     const ServingClaim claim{exchange.peer() ? *exchange.peer() : net::PeerIdentity(),
-                             exchange.request().remote_address, field("/address")};
+                             exchange.request().remote_address,
+                             api::string_at(request, "/address")};
     TRY(const Keyring keyring, files.open_keyring());
     TRY(const auto spec, is_for_dns ? dns_client_spec(claim.client, Clock::now())
                                     : serving_spec(keyring, claim, Clock::now()));
-    TRY(const std::string certificate, issue_for(keyring.users, spec, field("/request")));
+    TRY(const std::string certificate,
+        issue_for(keyring.users, spec, api::string_at(request, "/request")));
     LOG_INFO("join", "issued a {} certificate to {:?} at {}", is_for_dns ? "client" : "serving",
              spec.common_name, claim.source);
     return boost::json::serialize(boost::json::object{{"certificate", certificate}});
