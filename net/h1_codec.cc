@@ -15,10 +15,6 @@ using boost::system::error_code;
 
 namespace {
 
-std::string_view sv(boost::core::string_view s) {
-    return {s.data(), s.size()};
-}
-
 template <bool kRequest>
 class Parser final : public http::basic_parser<kRequest> {
   public:
@@ -32,8 +28,8 @@ class Parser final : public http::basic_parser<kRequest> {
     void on_request_impl(http::verb, View method, View target, int version,
                          error_code& ec) override {
         ec = {};
-        head.method = sv(method);
-        head.target = sv(target);
+        head.method = method;
+        head.target = target;
         set_version(version, ec);
     }
     void on_response_impl(int code, View, int version, error_code& ec) override {
@@ -48,7 +44,7 @@ class Parser final : public http::basic_parser<kRequest> {
     void on_field_impl(http::field, View name, View value, error_code& ec) override {
         ec = {};
         Headers& fields = this->is_header_done() ? head.trailers : head.headers;
-        fields.add(sv(name), sv(value));
+        fields.add(name, value);
         if (fields.size() > max_fields) ec = http::error::header_limit;
     }
 #if BOOST_VERSION >= 109000
@@ -62,13 +58,13 @@ class Parser final : public http::basic_parser<kRequest> {
     }
     std::size_t on_body_impl(View body, error_code& ec) override {
         ec = {};
-        piece = sv(body);
+        piece = body;
         return body.size();
     }
     void on_chunk_header_impl(std::uint64_t, View, error_code& ec) override { ec = {}; }
     std::size_t on_chunk_body_impl(std::uint64_t, View body, error_code& ec) override {
         ec = {};
-        piece = sv(body);
+        piece = body;
         return body.size();
     }
     void on_finish_impl(error_code& ec) override { ec = {}; }
@@ -220,7 +216,7 @@ void h1_append_status(std::string* out, HttpVersion version, int status) {
     // Beast has Go's phrases, except for 413.
     const std::string_view reason =
         status == 413 ? "Request Entity Too Large"
-                      : sv(http::obsolete_reason(static_cast<http::status>(status)));
+                      : std::string_view(http::obsolete_reason(static_cast<http::status>(status)));
     fmt::format_to(std::back_inserter(*out), "HTTP/1.{} {} {}\r\n",
                    version == HttpVersion::kHttp10 ? 0 : 1, status, reason);
 }

@@ -20,10 +20,9 @@ constexpr Column kColumns[] = {
 };
 
 boost::json::object definition(const Column& c) {
-    const auto text = [](std::string_view s) { return boost::json::string(s.data(), s.size()); };
-    return {{"name", text(c.name)},
-            {"type", text(c.type)},
-            {"format", text(c.format)},
+    return {{"name", c.name},
+            {"type", c.type},
+            {"format", c.format},
             {"description", ""},
             {"priority", c.priority}};
 }

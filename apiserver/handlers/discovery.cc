@@ -97,9 +97,6 @@ json::array strings(const List& list) {
         out.emplace_back(json::string_view(item.data(), item.size()));
     return out;
 }
-json::string text(std::string_view s) {
-    return json::string(s.data(), s.size());
-}
 
 json::array verbs_of(const api::ResourceInfo& r) {
     if (r.custom != nullptr && api::has_condition(r.custom->definition(), "Terminating"))
@@ -108,15 +105,15 @@ json::array verbs_of(const api::ResourceInfo& r) {
 }
 
 json::object api_resource(const api::ResourceInfo& r) {
-    json::object out{{"name", text(r.plural)},
-                     {"singularName", text(r.singular)},
+    json::object out{{"name", r.plural},
+                     {"singularName", r.singular},
                      {"namespaced", r.namespaced},
-                     {"kind", text(r.kind)}};
+                     {"kind", r.kind}};
     out["verbs"] = verbs_of(r);
     if (!r.short_names.empty()) out["shortNames"] = strings(r.short_names);
     if (!r.categories.empty()) out["categories"] = strings(r.categories);
     if (const auto hash = api::storage_version_of(r).hash; !hash.empty())
-        out["storageVersionHash"] = text(hash);
+        out["storageVersionHash"] = hash;
     return out;
 }
 
@@ -128,11 +125,11 @@ json::object resource_list(const GroupVersion& gv) {
             json::object out{{"name", std::string(r->plural) + "/" + std::string(s.name)},
                              {"singularName", ""},
                              {"namespaced", r->namespaced},
-                             {"kind", text(s.kind)}};
+                             {"kind", s.kind}};
             out["verbs"] = strings(s.verbs);
             if (const auto slash = s.group_version.find('/'); slash != std::string_view::npos) {
-                out["group"] = text(s.group_version.substr(0, slash));
-                out["version"] = text(s.group_version.substr(slash + 1));
+                out["group"] = s.group_version.substr(0, slash);
+                out["version"] = s.group_version.substr(slash + 1);
             }
             resources.push_back(std::move(out));
         }
@@ -152,27 +149,27 @@ json::object group_object(const GroupVersions& all, std::string_view group) {
     for (const auto& gv : all) {
         if (gv.group != group) continue;
         json::object version{{"groupVersion", std::string(group) + "/" + std::string(gv.version)},
-                             {"version", text(gv.version)}};
+                             {"version", gv.version}};
         if (versions.empty()) preferred = version;
         versions.push_back(std::move(version));
     }
-    return {{"name", text(group)},
+    return {{"name", group},
             {"versions", std::move(versions)},
             {"preferredVersion", std::move(preferred)}};
 }
 
 json::object aggregated_resource(const api::ResourceInfo& r) {
-    json::object out{{"resource", text(r.plural)},
+    json::object out{{"resource", r.plural},
                      {"responseKind", api::openapi::gvk(r.api_version(), r.kind)},
                      {"scope", r.namespaced ? "Namespaced" : "Cluster"},
-                     {"singularResource", text(r.singular)},
+                     {"singularResource", r.singular},
                      {"verbs", verbs_of(r)}};
     if (!r.short_names.empty()) out["shortNames"] = strings(r.short_names);
     if (!r.categories.empty()) out["categories"] = strings(r.categories);
     json::array subresources;
     for (const auto& s : r.subresources)
         subresources.push_back(json::object{
-            {"subresource", text(s.name)},
+            {"subresource", s.name},
             {"responseKind",
              api::openapi::gvk(
                  s.group_version.empty() ? std::string_view(r.api_version()) : s.group_version,
@@ -192,14 +189,14 @@ json::object aggregated(const GroupVersions& all, bool legacy) {
         if (added)
             groups.push_back(json::object{
                 {"metadata",
-                 json::object{{"name", text(gv.group)}, {"creationTimestamp", nullptr}}},
+                 json::object{{"name", gv.group}, {"creationTimestamp", nullptr}}},
                 {"versions", json::array{}}});
         json::array resources;
         if (gv.remote != nullptr) resources = gv.remote->resources;
         for (const auto* r : gv.resources)
             resources.push_back(aggregated_resource(*r));
         const bool is_current = gv.remote == nullptr || gv.remote->is_current;
-        json::object version{{"version", text(gv.version)}};
+        json::object version{{"version", gv.version}};
         if (!resources.empty()) version["resources"] = std::move(resources);
         version["freshness"] = is_current ? "Current" : "Stale";
         groups[it->second].as_object()["versions"].as_array().push_back(std::move(version));

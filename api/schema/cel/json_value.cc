@@ -15,13 +15,6 @@ namespace {
 
 using Kind = Type::Kind;
 
-std::string_view view(const json::string& s) {
-    return {s.data(), s.size()};
-}
-std::string_view view(json::string_view s) {
-    return {s.data(), s.size()};
-}
-
 const TypePtr& dyn_type() {
     static const TypePtr kDyn = make_type(Kind::kDyn);
     return kDyn;
@@ -66,7 +59,7 @@ class JsonMap final : public Map {
         return Value::from_json(*value, inner(*type_));
     }
     Value key(std::size_t i) const override {
-        return Value::borrowed(view((map_.begin() + static_cast<std::ptrdiff_t>(i))->key()));
+        return Value::borrowed((map_.begin() + static_cast<std::ptrdiff_t>(i))->key());
     }
     Value value(std::size_t i) const override {
         return Value::from_json((map_.begin() + static_cast<std::ptrdiff_t>(i))->value(),
@@ -92,7 +85,7 @@ class JsonObject final : public Map {
         return Value::from_json(*value, field->type);
     }
     Value key(std::size_t i) const override {
-        return Value(escape_name(view((object_.begin() + static_cast<std::ptrdiff_t>(i))->key())));
+        return Value(escape_name((object_.begin() + static_cast<std::ptrdiff_t>(i))->key()));
     }
     bool is_object() const override { return true; }
     // Fields that the type does not know count, too.
@@ -102,8 +95,8 @@ class JsonObject final : public Map {
         if (object_.size() != object->object_.size()) return false;
         for (const auto& field : object_) {
             const auto* value = object->object_.if_contains(field.key());
-            const auto* known = type_->field(escape_name(view(field.key())));
-            if (!equal.visit(view(field.key())) || value == nullptr) return false;
+            const auto* known = type_->field(escape_name(field.key()));
+            if (!equal.visit(field.key()) || value == nullptr) return false;
             // CEL would compare an integer with a double after rounding it.
             if (known == nullptr && value->is_number() && !json_equal(field.value(), *value))
                 return false;
@@ -173,7 +166,7 @@ Value Value::from_json(const json::value& v, const TypePtr& type) {
                              : Value();
     if (type->name == kIntOrString && !v.is_string() && !v.is_int64())
         return error("invalid data, expected XIntOrString value to be either a string or integer");
-    if (const auto* s = v.if_string()) return from_text(view(*s), *type);
+    if (const auto* s = v.if_string()) return from_text(*s, *type);
     if (const auto* b = v.if_bool())
         return kind == Kind::kBool || kind == Kind::kDyn ? Value(*b) : mismatch(*type);
     if (const auto* list = v.if_array())

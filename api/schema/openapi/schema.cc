@@ -23,10 +23,6 @@ using google::protobuf::FieldDescriptor;
 
 namespace {
 
-json::string text(std::string_view s) {
-    return json::string(s.data(), s.size());
-}
-
 const coxswain::api::FieldTraits& traits(const FieldDescriptor* f) {
     return f->options().GetExtension(coxswain::api::field);
 }
@@ -154,7 +150,7 @@ std::string schema_name(const Descriptor* d) {
 
 json::object gvk(std::string_view api_version, std::string_view kind) {
     const auto [group, version] = api::split_api_version(api_version);
-    return {{"group", text(group)}, {"version", text(version)}, {"kind", text(kind)}};
+    return {{"group", group}, {"version", version}, {"kind", kind}};
 }
 
 json::object Schemas::reference_to(std::string_view name) const {
@@ -253,7 +249,7 @@ void Schemas::add_fields(const Descriptor* d, json::object* properties, json::ar
             add_fields(f.message, properties, required);
         } else if (!f.name.empty()) {
             (*properties)[f.name] = property(f.field);
-            if (is_required(f.field)) required->push_back(text(f.name));
+            if (is_required(f.field)) required->emplace_back(f.name);
         }
     }
 }
@@ -274,7 +270,7 @@ json::object Schemas::property(const FieldDescriptor* f) {
     }
     const auto& t = traits(f);
     const auto set = [&](const char* key, const std::string& value) {
-        if (!value.empty()) out[key] = text(value);
+        if (!value.empty()) out[key] = value;
     };
     set("x-kubernetes-patch-strategy", t.patch_strategy());
     set("x-kubernetes-patch-merge-key", t.patch_merge_key());
@@ -282,7 +278,7 @@ json::object Schemas::property(const FieldDescriptor* f) {
     if (t.list_map_key_size() > 0) {
         json::array keys;
         for (const auto& key : t.list_map_key())
-            keys.push_back(text(key));
+            keys.emplace_back(key);
         out["x-kubernetes-list-map-keys"] = std::move(keys);
     }
     return out;

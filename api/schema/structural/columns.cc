@@ -46,11 +46,10 @@ json::value cell(const json::value& v, std::string_view type,
 
 json::object definition(std::string_view name, std::string_view type, std::string_view format,
                         std::string_view description, int priority) {
-    const auto text = [](std::string_view s) { return json::string(s.data(), s.size()); };
-    return {{"name", text(name)},
-            {"type", text(type)},
-            {"format", text(format)},
-            {"description", text(description)},
+    return {{"name", name},
+            {"type", type},
+            {"format", format},
+            {"description", description},
             {"priority", priority}};
 }
 
