@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "base/ascii.h"
+#include "base/split.h"
 
 namespace base {
 
@@ -45,13 +46,6 @@ bool is_star(std::string_view part) {
     return low == "*" || low == "?";
 }
 
-std::vector<std::string_view> parts_in(std::string_view text) {
-    std::vector<std::string_view> out;
-    for (std::size_t at = 0; at <= text.size(); at += out.back().size() + 1)
-        out.push_back(text.substr(at, text.find(',', at) - at));
-    return out;
-}
-
 std::optional<int> value_of(const Field& field, std::string_view text) {
     const auto name = std::find(field.names.begin(), field.names.end(), text);
     if (name != field.names.end())
@@ -88,7 +82,7 @@ std::optional<std::uint64_t> part_of(const Field& field, std::string_view text) 
 
 Result<std::uint64_t> bits_of(const Field& field, std::string_view text, bool cron_job) {
     std::uint64_t out = 0;
-    for (const std::string_view one : parts_in(text)) {
+    for (const std::string_view one : split(text, ',')) {
         if (cron_job && one.empty()) continue;
         const bool is_typo = !cron_job && is_star(one) && one.find('-') != one.npos;
         const auto part = is_typo ? std::nullopt : part_of(field, one);
@@ -143,7 +137,7 @@ Result<Schedule> Schedule::parse(std::string_view text, Dialect dialect) {
     }
     const auto is_any = [&](std::string_view word) {
         if (!cron_job) return word[0] == '*' || word[0] == '?';
-        return std::ranges::any_of(parts_in(word), [](std::string_view part) {
+        return std::ranges::any_of(split(word, ','), [](std::string_view part) {
             const auto slash = part.find('/');
             return is_star(part) && (slash == part.npos || number_in(part.substr(slash + 1)) == 1);
         });

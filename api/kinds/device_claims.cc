@@ -3,7 +3,6 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <boost/algorithm/string/split.hpp>
 #include <cctype>
 
 #include "api/codec/json.h"
@@ -13,6 +12,7 @@
 #include "api/kinds/devices.h"
 #include "api/kinds/expressions.h"
 #include "api/kinds/storage.h"
+#include "base/split.h"
 
 namespace kinds {
 
@@ -27,12 +27,6 @@ std::string bad_identifier(std::string_view text) {
                       "by a string of alphanumeric characters or '_' (e.g. 'my_name',  or "
                       "'MY_NAME',  or 'MyName', regex used for validation is "
                       "'[A-Za-z_][A-Za-z0-9_]*')";
-}
-
-std::vector<std::string> parts_of(const std::string& name) {
-    std::vector<std::string> out;
-    boost::algorithm::split(out, name, [](char c) { return c == '/'; });
-    return out;
 }
 
 void check_toleration(const devices::DeviceToleration& t, const Place& at) {
@@ -137,7 +131,7 @@ std::set<std::string> requests_of(const devices::DeviceClaim& claim) {
 void check_request_name(const std::string& name, const std::set<std::string>& known,
                         const Place& at) {
     if (known.contains(name)) return;
-    if (const auto parts = parts_of(name); parts.size() <= 2)
+    if (const auto parts = base::split(name, '/'); parts.size() <= 2)
         for (const auto& part : parts)
             at.obeys(part, api::bad_dns1123_label);
     at.invalid(name,
@@ -204,7 +198,7 @@ void check_pool_name(const std::string& name, const Place& at, bool numbered) {
     constexpr std::size_t kLongest = 253;
     if (!at.needs(name)) return;
     if (name.size() > kLongest) at.too_long(kLongest);
-    const auto parts = parts_of(name);
+    const auto parts = base::split(name, '/');
     for (std::size_t i = 0; i < parts.size(); ++i)
         at.obeys(parts[i], api::bad_dns1123_subdomain,
                  numbered ? fmt::format("segment {}: ", i) : "");

@@ -10,6 +10,7 @@
 #include "api/kinds/groups.h"
 #include "api/kinds/hosts.h"
 #include "api/kinds/shared.h"
+#include "base/split.h"
 
 namespace kinds {
 
@@ -23,12 +24,8 @@ std::string bad_full_name(std::string_view text) {
     if (auto wrong = api::bad_dns1123_subdomain(text); !wrong.empty()) return wrong;
     if (text.find('.') == text.npos)
         return "should be a domain with at least two segments separated by dots";
-    for (std::size_t at = 0; at <= text.size();) {
-        const auto end = std::min(text.find('.', at), text.size());
-        if (auto wrong = api::bad_dns1123_label(text.substr(at, end - at)); !wrong.empty())
-            return wrong;
-        at = end + 1;
-    }
+    for (const std::string_view label : base::split(text, '.'))
+        if (auto wrong = api::bad_dns1123_label(label); !wrong.empty()) return wrong;
     return {};
 }
 

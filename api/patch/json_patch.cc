@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include <boost/algorithm/string/replace.hpp>
 #include <boost/json.hpp>
 #include <optional>
 
@@ -10,6 +11,7 @@
 #include "api/status.h"
 #include "base/ascii.h"
 #include "base/planted_cluster.h"
+#include "base/split.h"
 
 namespace api {
 namespace {
@@ -43,23 +45,13 @@ base::Result<Tokens> pointer(std::string_view text) {
     if (text.find('/') == std::string_view::npos)
         return does_not_apply(fmt::format("the path \"{}\" does not begin with '/'", text));
     text.remove_prefix(text.find('/') + 1);
-    for (;;) {
-        const auto slash = text.find('/');
-        const auto part = text.substr(0, slash);
-        std::string token;
-        for (std::size_t i = 0; i < part.size(); ++i) {
-            const bool escape = part[i] == '~' && i + 1 < part.size();
-            if (escape && part[i + 1] == '0')
-                token += '~', ++i;
-            else if (escape && part[i + 1] == '1')
-                token += '/', ++i;
-            else
-                token += part[i];
-        }
-        out.push_back(std::move(token));
-        if (slash == std::string_view::npos) return out;
-        text.remove_prefix(slash + 1);
+    for (const std::string_view part : base::split(text, '/')) {
+        std::string& token = out.emplace_back(part);
+        // In this order, so that "~01" becomes "~1" (RFC 6901, section 4).
+        boost::replace_all(token, "~1", "/");
+        boost::replace_all(token, "~0", "~");
     }
+    return out;
 }
 
 // One of `size` positions; negative ones count from the end, as upstream's do.

@@ -2,7 +2,9 @@
 
 #include <fmt/format.h>
 
+#include "base/ascii.h"
 #include "base/log.h"
+#include "base/split.h"
 #include "kvstore/client/drained.h"
 #include "kvstore/node/node_calls.h"
 #include "raft/core/core.h"
@@ -186,16 +188,11 @@ void Node::defragment_slice(const std::string& begin) {
 namespace {
 // "3.4" or "3.4.0".
 bool is_version(std::string_view text) {
-    int parts = 0;
-    while (true) {
-        const auto digits = std::min(text.find_first_not_of("0123456789"), text.size());
-        if (digits == 0 || digits > 9) return false;
-        ++parts;
-        text.remove_prefix(digits);
-        if (text.empty()) return parts == 2 || parts == 3;
-        if (text.front() != '.') return false;
-        text.remove_prefix(1);
-    }
+    const auto dots = std::ranges::count(text, '.');
+    if (dots != 1 && dots != 2) return false;
+    return std::ranges::all_of(base::split(text, '.'), [](std::string_view part) {
+        return part.size() <= 9 && base::parse_number<unsigned>(part).has_value();
+    });
 }
 }  // namespace
 

@@ -16,6 +16,7 @@
 #include "base/duration.h"
 #include "api/schema/cel/regex.h"
 #include "api/url.h"
+#include "base/split.h"
 
 namespace api {
 namespace {
@@ -58,12 +59,7 @@ bool is_hostname(std::string_view s) {
     static const Regex kLabels = regex(
         R"(^[\pL\pS0-9](-?[\pL\pS0-9]{0,62})?$|^([\pL\pS0-9]([\pL\pS0-9-]{0,61}[\pL\pS0-9])?\.)+\pL{2,63}$)");
     if (s.size() > 255 || !kLabels.matches(s)) return false;
-    for (;;) {
-        const auto dot = s.find('.');
-        if (std::min(dot, s.size()) > 63) return false;
-        if (dot == std::string_view::npos) return true;
-        s.remove_prefix(dot + 1);
-    }
+    return std::ranges::all_of(base::split(s, '.'), [](auto label) { return label.size() <= 63; });
 }
 
 // With leading zeros, as Go's parser of old took them. Also "::ffff:192.0.2.1".

@@ -13,17 +13,12 @@
 #include "api/codec/server_json.h"
 #include "api/scheme.h"
 #include "base/check.h"
+#include "base/split.h"
 
 namespace api::openapi {
 namespace {
 
 #include "api/schema/openapi_tables.inc"
-
-std::vector<std::string_view> split_at(char separator, std::string_view text) {
-    std::vector<std::string_view> out;
-    boost::split(out, text, [separator](char c) { return c == separator; });
-    return out;
-}
 
 struct Tables {
     // By schema: the rows of kube-openapi.tsv.
@@ -32,14 +27,14 @@ struct Tables {
     std::map<std::pair<std::string_view, std::string_view>, std::string_view> descriptions;
 
     Tables() {
-        for (const std::string_view line : split_at('\n', kKeywordsTsv))
-            keywords.emplace(line.substr(0, line.find('\t')), split_at('\t', line));
+        for (const std::string_view line : base::split(kKeywordsTsv, '\n'))
+            keywords.emplace(line.substr(0, line.find('\t')), base::split(line, '\t'));
         std::vector<std::string_view> types;
-        for (const std::string_view line : split_at('\n', kDescriptions)) {
+        for (const std::string_view line : base::split(kDescriptions, '\n')) {
             if (line.empty() || line.starts_with('#')) continue;
             const std::size_t colon = line.find(": ");
             const bool is_field = line.starts_with("  ");
-            if (!is_field) types = split_at(' ', line.substr(0, colon));
+            if (!is_field) types = base::split(line.substr(0, colon), ' ');
             if (colon == std::string_view::npos) continue;
             for (const std::string_view type : types)
                 descriptions[{type, is_field ? line.substr(2, colon - 2) : ""}] =
@@ -63,7 +58,7 @@ struct Tables {
 // A sentence with the type's section in the API reference of Kubernetes. Empty for a type that
 // belongs to no API version.
 std::string reference_link(std::string_view name) {
-    auto parts = split_at('.', name);
+    auto parts = base::split(name, '.');
     std::ranges::reverse(parts);
     if (parts[1].size() != 2 || parts[1][0] != 'v') return {};
     std::string_view group = parts[2];
@@ -71,7 +66,7 @@ std::string reference_link(std::string_view name) {
         if (resource.group.substr(0, resource.group.find('.')) == parts[2]) group = resource.group;
     std::string anchor = boost::to_lower_copy(fmt::format("{}-{}-{}", parts[0], parts[1], group));
     std::ranges::replace(anchor, '.', '-');
-    const auto version = split_at('.', kKubernetesVersion);
+    const auto version = base::split(kKubernetesVersion, '.');
     return fmt::format(
         "See https://kubernetes.io/docs/reference/generated/kubernetes-api/{}.{}/#{}", version[0],
         version[1], anchor);

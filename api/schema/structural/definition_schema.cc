@@ -16,6 +16,7 @@
 #include "api/schema/structural/field_path.h"
 #include "api/schema/structural/rule_cost.h"
 #include "api/schema/structural/rules.h"
+#include "base/split.h"
 
 namespace api::structural {
 namespace {
@@ -322,14 +323,7 @@ void check_root_fields(const Props& schema, const std::string& path, FieldErrors
         "[Description Type Format Title Maximum ExclusiveMaximum Minimum ExclusiveMinimum "
         "MaxLength MinLength Pattern MaxItems MinItems UniqueItems MultipleOf Required Items "
         "Properties ExternalDocs Example XPreserveUnknownFields XValidations]";
-    static const std::set<std::string_view> kNames = [&] {
-        std::set<std::string_view> out;
-        for (std::size_t begin = 1, end = 0; begin < kAllowed.size(); begin = end + 1) {
-            end = kAllowed.find_first_of(" ]", begin);
-            out.insert(kAllowed.substr(begin, end - begin));
-        }
-        return out;
-    }();
+    static const auto kNames = base::split(base::trim(kAllowed, "[]"), ' ');
     const auto name_of = [](std::string name) {  // xKubernetesValidations: XValidations
         constexpr std::string_view kPart = "Kubernetes";
         if (const auto at = name.find(kPart); at == 1) name.erase(at, kPart.size());
@@ -345,7 +339,7 @@ void check_root_fields(const Props& schema, const std::string& path, FieldErrors
     schema.GetReflection()->ListFields(schema, &set);
     if (std::all_of(set.begin(), set.end(),
                     [&](const auto* field) {
-                        return kNames.contains(name_of(std::string(field->name())));
+                        return std::ranges::count(kNames, name_of(std::string(field->name()))) > 0;
                     }))
         return;
     errors->push_back(FieldError::invalid_raw(
