@@ -59,10 +59,7 @@ std::string selector_of(const api::Message& spec) {
         sorted.emplace(r->GetString(entry, f->message_type()->map_key()),
                        r->GetString(entry, f->message_type()->map_value()));
     }
-    std::string out;
-    for (const auto& [key, value] : sorted)
-        out += (out.empty() ? "" : ",") + key + "=" + value;
-    return out;
+    return joined(sorted, [](const auto& entry) { return entry.first + "=" + entry.second; });
 }
 
 // Where a definition says that the numbers of its objects stand.

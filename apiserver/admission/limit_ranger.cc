@@ -220,9 +220,7 @@ base::Status check_limits(CacheSet& caches, const api::ResourceInfo& resource,
             check_claim(*range, api::as<core::PersistentVolumeClaim>(object).spec(), &faults);
     }
     if (faults.empty()) return {};
-    std::string all;
-    for (const auto& fault : faults)
-        all += (all.empty() ? "" : ", ") + fault;
+    const std::string all = fmt::to_string(fmt::join(faults, ", "));
     return api::forbidden(resource.qualified(), name_in_errors(object),
                           faults.size() == 1 ? all : "[" + all + "]");
 }

@@ -164,10 +164,7 @@ bool for_each_request(const rbac::PolicyRule& rule, Each each) {
 }
 
 std::string quoted(const std::vector<std::string>& words) {
-    std::string out = "[";
-    for (const auto& word : words)
-        out += (out.size() > 1 ? " \"" : "\"") + word + "\"";
-    return out + "]";
+    return words.empty() ? "[]" : fmt::format("[\"{}\"]", fmt::join(words, "\" \""));
 }
 
 // Rights as upstream tells them: those that differ in nothing but the verb are one line.

@@ -4,6 +4,7 @@
 #include <vector>
 
 #include "api/status.h"
+#include "base/ascii.h"
 
 namespace apiserver {
 namespace {
@@ -51,12 +52,7 @@ bool known_form(const Alternative& a) {
 }  // namespace
 
 std::string_view media_type(std::string_view header) {
-    auto type = header.substr(0, header.find(';'));
-    while (type.starts_with(' '))
-        type.remove_prefix(1);
-    while (type.ends_with(' '))
-        type.remove_suffix(1);
-    return type;
+    return base::trim(header.substr(0, header.find(';')), " ");
 }
 
 std::string Accepted::content_type(bool stream) const {

@@ -13,10 +13,7 @@ namespace {
 // Empty segments are kept, and an escaped slash separates like any other: an aggregated API server
 // must read the same request from the path as the authorizer did.
 auto split_path(std::string_view path) {
-    while (path.starts_with('/'))
-        path.remove_prefix(1);
-    while (path.ends_with('/'))
-        path.remove_suffix(1);
+    path = base::trim(path, "/");
     boost::container::small_vector<std::string_view, 8> out;
     for (std::size_t at = 0; at <= path.size(); at += out.back().size() + 1)
         out.push_back(path.substr(at, path.find('/', at) - at));

@@ -5,6 +5,7 @@
 #include "api/proto/certificates_v1.pb.h"
 #include "api/status.h"
 #include "api/util.h"
+#include "base/bytes.h"
 #include "base/sha256.h"
 #include "controllers/own_informer.h"
 #include "controllers/uncached.h"
@@ -28,10 +29,8 @@ api::InformerOptions of_signer() {
 }
 
 std::string name_of(const std::string& pem) {
-    std::string out = "kubernetes.io:kube-apiserver-serving:";
-    for (const char byte : base::sha256(pem).substr(0, 12))
-        out += fmt::format("{:02x}", static_cast<unsigned char>(byte));
-    return out;
+    return "kubernetes.io:kube-apiserver-serving:" +
+           base::hex_encode(base::sha256(pem).substr(0, 12));
 }
 
 class TrustBundlePublisher final : public api::Controller {

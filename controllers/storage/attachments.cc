@@ -7,6 +7,7 @@
 
 #include "api/conditions.h"
 #include "api/csi_migration.h"
+#include "base/bytes.h"
 #include "base/planted_cluster.h"
 #include "base/sha256.h"
 
@@ -89,10 +90,7 @@ std::string attachment_name(const std::string& unique_name, const std::string& n
     const auto mark = unique_name.find('^');
     if (!is_csi_name(unique_name) || mark == unique_name.npos) return "";
     const std::string driver = unique_name.substr(kCsiPrefix.size(), mark - kCsiPrefix.size());
-    std::string out = "csi-";
-    for (const char byte : base::sha256(unique_name.substr(mark + 1) + driver + node))
-        out += fmt::format("{:02x}", static_cast<unsigned char>(byte));
-    return out;
+    return "csi-" + base::hex_encode(base::sha256(unique_name.substr(mark + 1) + driver + node));
 }
 
 std::shared_ptr<Attachment> attachment_of(const Attachable& volume, const std::string& node) {

@@ -49,11 +49,8 @@ auto read_flags() {
 
 std::vector<std::string_view> split_fields(std::string_view text, char separator) {
     Fields out;
-    while (!text.empty()) {
-        const auto field = text.substr(0, text.find(separator));
-        out.push_back(base::trim(field, " "));
-        text.remove_prefix(std::min(field.size() + 1, text.size()));
-    }
+    while (!text.empty())
+        out.push_back(base::trim(base::take_until(&text, separator), " "));
     return out;
 }
 

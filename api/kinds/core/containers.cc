@@ -13,6 +13,7 @@
 #include "api/kinds/core/resources.h"
 #include "api/kinds/core/security.h"
 #include "api/kinds/shared.h"
+#include "base/ascii.h"
 
 namespace kinds {
 
@@ -21,9 +22,7 @@ namespace core = api::core;
 namespace {
 
 bool is_padded(std::string_view text) {
-    constexpr std::string_view kSpace = " \t\n\v\f\r";
-    return !text.empty() &&
-           (kSpace.find(text.front()) != kSpace.npos || kSpace.find(text.back()) != kSpace.npos);
+    return base::trim(text).size() != text.size();
 }
 
 // --- ports

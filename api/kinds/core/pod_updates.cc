@@ -7,6 +7,7 @@
 #include <map>
 #include <set>
 
+#include "api/kinds/cells.h"
 #include "api/proto/core_v1_pod.pb.h"
 #include "api/selector.h"
 #include "api/util.h"
@@ -22,10 +23,7 @@ namespace {
 
 template <class List>
 std::string shown_list(const List& list) {
-    std::string out;
-    for (const auto& one : list)
-        out += (out.empty() ? "" : ",") + go_json(one);
-    return "[" + out + "]";
+    return "[" + joined(list, [](const auto& one) { return go_json(one); }) + "]";
 }
 
 // Each of these has rules of its own for what may change, and then stands in `now` as it was.

@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <cctype>
 
 #include "api/proto/core_v1_podspec.pb.h"
 #include "api/kinds/shared.h"
@@ -14,10 +15,7 @@ namespace core = api::core;
 namespace {
 
 std::string bad_header(std::string_view name) {
-    const auto is_plain = [](char c) {
-        return c == '-' || (c >= '0' && c <= '9') || (c >= 'a' && c <= 'z') ||
-               (c >= 'A' && c <= 'Z');
-    };
+    const auto is_plain = [](unsigned char c) { return std::isalnum(c) != 0 || c == '-'; };
     if (!name.empty() && std::all_of(name.begin(), name.end(), is_plain)) return {};
     return "a valid HTTP header must consist of alphanumeric characters or '-' (e.g. "
            "'X-Header-Name', regex used for validation is '[-A-Za-z0-9]+')";

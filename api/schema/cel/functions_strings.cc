@@ -2,6 +2,7 @@
 // counted in characters.
 
 #include <algorithm>
+#include <boost/algorithm/string/replace.hpp>
 #include <cstring>
 
 #include "api/budget.h"
@@ -213,12 +214,9 @@ Value quote(Arguments args) {
 }
 
 Value escape_key(Arguments args) {
-    std::string out;
-    for (const char c : args[0].text())
-        if (c == '~' || c == '/')
-            out += c == '~' ? "~0" : "~1";
-        else
-            out += c;
+    std::string out(args[0].text());
+    boost::replace_all(out, "~", "~0");
+    boost::replace_all(out, "/", "~1");
     return out;
 }
 

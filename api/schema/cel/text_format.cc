@@ -3,9 +3,11 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <boost/algorithm/string/case_conv.hpp>
 #include <cmath>
 
 #include "api/schema/cel/convert.h"
+#include "base/bytes.h"
 
 namespace api::cel {
 
@@ -41,11 +43,8 @@ std::string display(const Value& v) {
 namespace {
 
 std::string hex(std::string_view bytes, bool upper) {
-    std::string out;
-    for (const char c : bytes)
-        out += upper ? fmt::format("{:02X}", static_cast<unsigned char>(c))
-                     : fmt::format("{:02x}", static_cast<unsigned char>(c));
-    return out;
+    const std::string lower = base::hex_encode(bytes);
+    return upper ? boost::to_upper_copy(lower) : lower;
 }
 
 Value refuse(char clause, const Value& v) {

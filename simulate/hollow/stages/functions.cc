@@ -229,11 +229,6 @@ Answer split(const Arguments& a, const Surroundings&) {
     return json::array(parts.begin(), parts.end());
 }
 
-std::string each(std::string text, int (*change)(int)) {
-    for (char& c : text)
-        c = static_cast<char>(change(static_cast<unsigned char>(c)));
-    return text;
-}
 template <class Op>
 Answer fold(const Arguments& a, Op op) {
     std::int64_t out = whole(a[0]);
@@ -355,8 +350,8 @@ constexpr Function kFunctions[] = {
     {"toJson", 1, 1, [](A a, S) -> Answer { return value(api::canonical_json(a[0])); }},
     {"quote", 1, kMany,
      [](A a, S) -> Answer { return value(joined(json::array(a.begin(), a.end()), " ", true)); }},
-    {"lower", 1, 1, [](A a, S) -> Answer { return value(each(text(a[0]), std::tolower)); }},
-    {"upper", 1, 1, [](A a, S) -> Answer { return value(each(text(a[0]), std::toupper)); }},
+    {"lower", 1, 1, [](A a, S) -> Answer { return value(boost::to_lower_copy(text(a[0]))); }},
+    {"upper", 1, 1, [](A a, S) -> Answer { return value(boost::to_upper_copy(text(a[0]))); }},
     {"trim", 1, 1, [](A a, S) -> Answer { return value(std::string(base::trim(text(a[0])))); }},
     {"trimPrefix", 2, 2,
      [](A a, S) -> Answer {
