@@ -26,11 +26,6 @@ const BuiltIn* find_built_in(std::string_view name) {
     return it == all.end() ? nullptr : &*it;
 }
 
-template <class Names>
-bool has(const Names& names, std::string_view name) {
-    return std::find(names.begin(), names.end(), name) != names.end();
-}
-
 using Names = std::vector<std::string>;
 using Plugins = std::map<std::string, std::shared_ptr<const Plugin>>;
 
@@ -44,7 +39,7 @@ base::Status check_plugin_set(const file::PluginSet& set, const std::string& at)
     for (int i = 0; i < set.enabled_size(); ++i) {
         const auto& one = set.enabled(i);
         const auto field = fmt::format("{}.enabled[{}]", at, i);
-        if (find_built_in(one.name()) == nullptr && !has(kAlways, one.name()))
+        if (find_built_in(one.name()) == nullptr && std::ranges::count(kAlways, one.name()) == 0)
             return base::invalid_argument(
                 fmt::format("{}.name: unknown plugin \"{}\"", field, one.name()));
         if (one.weight() < 0)
@@ -53,7 +48,7 @@ base::Status check_plugin_set(const file::PluginSet& set, const std::string& at)
     // Files of older versions disable plugins that no longer exist; kube-scheduler accepts them.
     for (int i = 0; i < set.disabled_size(); ++i) {
         const auto& name = set.disabled(i).name();
-        if (name != "*" && find_built_in(name) == nullptr && !has(kAlways, name))
+        if (name != "*" && find_built_in(name) == nullptr && std::ranges::count(kAlways, name) == 0)
             LOG_WARN("scheduler", "{}.disabled[{}].name: ignoring the unknown plugin \"{}\"", at, i,
                      name);
     }
@@ -117,7 +112,7 @@ base::Result<Plugins> make_plugins(const file::KubeSchedulerProfile& profile, co
     for (int i = 0; i < profile.pluginconfig_size(); ++i) {
         const auto& one = profile.pluginconfig(i);
         const auto field = fmt::format("{}.pluginConfig[{}]", at, i);
-        if (find_built_in(one.name()) == nullptr && !has(kAlways, one.name()))
+        if (find_built_in(one.name()) == nullptr && std::ranges::count(kAlways, one.name()) == 0)
             return base::invalid_argument(
                 fmt::format("{}.name: unknown plugin \"{}\"", field, one.name()));
         if (!arguments.emplace(one.name(), std::pair(one.args().raw(), field + ".args")).second)

@@ -18,14 +18,10 @@ namespace {
 
 using List = google::protobuf::RepeatedPtrField<std::string>;
 
-bool has(const List& list, std::string_view text) {
-    return std::ranges::find(list, text) != list.end();
-}
-
 // Something, or `all` alone.
 void check_list(const List& list, const char* all, const char* what, const Place& at) {
     if (list.empty()) at.required();
-    if (list.size() > 1 && has(list, all))
+    if (list.size() > 1 && std::ranges::count(list, all) > 0)
         at.invalid_json(shown(list),
                         fmt::format("if '{}' is present, must not specify other {}", all, what));
 }
@@ -53,9 +49,9 @@ void check_resources(const List& list, const Place& at) {
             if (resource == "*") of_all_resources.insert(part);
         }
     }
-    if (list.size() > 1 && has(list, "*/*"))
+    if (list.size() > 1 && std::ranges::count(list, "*/*") > 0)
         at.invalid_json(shown(list), "if '*/*' is present, must not specify other resources");
-    if (has(list, "*") && has_plain)
+    if (std::ranges::count(list, "*") > 0 && has_plain)
         at.invalid_json(shown(list),
                         "if '*' is present, must not specify other resources without subresources");
 }

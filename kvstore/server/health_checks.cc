@@ -58,10 +58,6 @@ std::vector<std::string> values(std::string_view query, std::string_view name) {
     return out;
 }
 
-bool contains(const std::vector<std::string>& list, std::string_view what) {
-    return std::find(list.begin(), list.end(), what) != list.end();
-}
-
 // One key, whatever it is: what fails is the store. `serializable`: no leader is asked.
 base::Awaitable<base::Status> read_something(Node* node, bool serializable) {
     if (!serializable) {
@@ -107,7 +103,7 @@ base::Awaitable<std::string> health_problem(Node* node, std::string query) {
     for (const auto& alarm : alarms.alarms()) {
         if (alarm.alarm() == pb::DIVERGED) continue;  // it is for the operator, and blocks nothing
         const std::string& name = pb::AlarmType_Name(alarm.alarm());
-        if (!contains(excluded, name)) co_return "ALARM " + name;
+        if (std::ranges::count(excluded, name) == 0) co_return "ALARM " + name;
     }
     const auto asked = values(query, "serializable");
     const bool serializable = !asked.empty() && asked.front() == "true";
@@ -144,13 +140,13 @@ base::Awaitable<net::Response> answer_health(Node* node, std::string path, std::
         good = false;
     }
     if (node->replica().core().dispensable() && asked.probe->type == std::string_view("readyz") &&
-        asked.check.empty() && !contains(excluded, "disk")) {
+        asked.check.empty() && std::ranges::count(excluded, "disk") == 0) {
         report += "[-]disk failed: " + std::string(kDrained) + "\n";
         good = false;
     }
     for (const char* name : asked.probe->checks) {
         if (!asked.check.empty() && asked.check != name) continue;
-        if (asked.check.empty() && contains(excluded, name)) {
+        if (asked.check.empty() && std::ranges::count(excluded, name) > 0) {
             report += "[+]" + std::string(name) + " excluded: ok\n";
             continue;
         }

@@ -33,11 +33,6 @@ constexpr std::string_view kMeasured[] = {"cpu",
                                           "requests.memory",
                                           "requests.storage"};
 
-template <class List>
-bool has(const List& list, std::string_view name) {
-    return std::ranges::find(list, name) != std::end(list);
-}
-
 }  // namespace
 
 std::string amount_text(const google::protobuf::Map<std::string, Amount>& amounts,
@@ -47,8 +42,8 @@ std::string amount_text(const google::protobuf::Map<std::string, Amount>& amount
 }
 
 bool is_quota_resource(std::string_view name) {
-    return has(kWhole, name) || has(kMeasured, name) || name.starts_with("hugepages-") ||
-           name.starts_with("requests.hugepages-");
+    return std::ranges::count(kWhole, name) > 0 || std::ranges::count(kMeasured, name) > 0 ||
+           name.starts_with("hugepages-") || name.starts_with("requests.hugepages-");
 }
 
 void check_resource_name(std::string_view name, const Place& at) {
@@ -66,7 +61,7 @@ void check_quota_name(std::string_view name, const Place& at) {
 void check_amount(std::string_view name, const Amount& amount, const Place& at) {
     const Quantity quantity = Quantity::from(amount);
     if (quantity.sign() < 0) at.invalid(amount.string(), "must be greater than or equal to 0");
-    if ((has(kWhole, name) || is_extended_resource(name)) &&
+    if ((std::ranges::count(kWhole, name) > 0 || is_extended_resource(name)) &&
         Quantity::of(quantity.value()) != quantity)
         at.invalid(amount.string(), "must be an integer");
 }

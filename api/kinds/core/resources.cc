@@ -23,15 +23,10 @@ namespace {
 constexpr std::string_view kHuge = "hugepages-";
 constexpr std::string_view kOfContainers[] = {"cpu", "memory", "ephemeral-storage"};
 
-template <class List>
-bool has(const List& list, std::string_view name) {
-    return std::ranges::find(list, name) != std::end(list);
-}
-
 void check_container_name(std::string_view name, const Place& at) {
     check_resource_name(name, at);
     if (name.find('/') == name.npos) {
-        if (!name.starts_with(kHuge) && !has(kOfContainers, name))
+        if (!name.starts_with(kHuge) && std::ranges::count(kOfContainers, name) == 0)
             at.invalid(name, "must be a standard resource for containers");
     } else if (!is_native_resource(name) && !is_extended_resource(name)) {
         at.invalid(name, "doesn't follow extended resource name standard");
