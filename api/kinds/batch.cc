@@ -375,9 +375,7 @@ void check_job_update(const Job& job, const Job& old, const Place& root) {
 
 Cells job_cells(const api::batch::Job& j, const CellContext& c) {
     const auto holds = [&](std::string_view type) {
-        for (const auto& condition : j.status().conditions())
-            if (condition.type() == type && condition.status() == "True") return true;
-        return false;
+        return api::is_condition_true(j.status().conditions(), type);
     };
     const char* status = holds("Complete")             ? "Complete"
                          : holds("Failed")             ? "Failed"

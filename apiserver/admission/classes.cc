@@ -12,6 +12,7 @@
 #include "api/status.h"
 #include "api/storage_class.h"
 #include "api/util.h"
+#include "api/volume_binding.h"
 #include "apiserver/admission/plugin.h"
 #include "api/kinds/default_class.h"
 
@@ -31,12 +32,6 @@ std::string default_class(CacheSet& caches, std::initializer_list<const char*> m
         return true;
     });
     return out.name();
-}
-
-api::Quantity size_of(const core::PersistentVolumeClaim& claim) {
-    const auto& asked = claim.spec().resources().requests();
-    const auto it = asked.find("storage");
-    return it == asked.end() ? api::Quantity() : api::Quantity::from(it->second);
 }
 
 // A pod's amounts are rounded up to a thousandth, but not those of its class.
@@ -124,7 +119,7 @@ base::Status set_ingress_class(const Admitting& write) {
 base::Status check_claim_growth(const Admitting& write) {
     const auto& claim = *write.object_as<core::PersistentVolumeClaim>();
     const auto& old = *write.old_as<core::PersistentVolumeClaim>();
-    if (size_of(claim) <= size_of(old)) return {};
+    if (api::requested_storage(claim) <= api::requested_storage(old)) return {};
     const std::string name = api::storage_class_of(old);
     const auto& classes = api::resource_of<StorageClass>();
     const auto found =

@@ -27,10 +27,6 @@ constexpr std::chrono::minutes kClaimsLifetime{10};
 // Clocks differ, and what ends has a moment to finish. As upstream.
 constexpr std::int64_t kLeewaySeconds = 60;
 
-base::Error refused(std::string why) {
-    return {base::Code::kUnauthenticated, std::move(why)};
-}
-
 // What a token names is not there, or is another by now.
 base::Error gone(std::string why) {
     return base::not_found(std::move(why));
@@ -102,16 +98,16 @@ base::Result<std::shared_ptr<const api::TokenClaims>> ServiceAccountTokens::read
     std::string_view token) {
     const auto current = keys();
     if (current->all.empty() && external_ == nullptr)
-        return refused("service account tokens are not enabled");
+        return unauthenticated("service account tokens are not enabled");
     const std::string digest = base::sha256(token) + current->digest;
     if (const auto known = known_.find(digest)) return *known;
 
     const auto parts = base::split_jws(token);
-    if (!parts) return refused("not a service account token");
+    if (!parts) return unauthenticated("not a service account token");
     TRY(auto claims, api::parse_claims(parts->payload));
     if (!claims.legacy() &&
         std::ranges::find(settings_.issuers, claims.issuer) == settings_.issuers.end())
-        return refused(fmt::format("token issuer \"{}\" is invalid", claims.issuer));
+        return unauthenticated(fmt::format("token issuer \"{}\" is invalid", claims.issuer));
     const std::string id = key_id(parts->header);
     if (current->all.empty())
         return base::unavailable("the external signer has not returned its keys yet");
@@ -121,7 +117,7 @@ base::Result<std::shared_ptr<const api::TokenClaims>> ServiceAccountTokens::read
         return (id.empty() || id == one.id) &&
                one.key.verifies(parts->signed_text, parts->signature);
     });
-    if (!good) return refused("invalid signature");
+    if (!good) return unauthenticated("invalid signature");
     const std::size_t bytes =
         sizeof claims + parts->payload.size() + base::heap_bytes(claims.audiences);
     auto out = std::make_shared<const api::TokenClaims>(std::move(claims));
@@ -168,11 +164,11 @@ namespace {
 
 base::Status check_times(const api::TokenClaims& claims, std::int64_t now) {
     if (claims.expires != 0 && now - kLeewaySeconds > claims.expires)
-        return refused("service account token has expired");
+        return unauthenticated("service account token has expired");
     if (now + kLeewaySeconds < claims.not_before)
-        return refused("service account token is not valid yet");
+        return unauthenticated("service account token is not valid yet");
     if (now + kLeewaySeconds < claims.issued)
-        return refused("service account token is issued in the future");
+        return unauthenticated("service account token is issued in the future");
     return {};
 }
 

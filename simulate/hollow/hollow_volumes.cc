@@ -8,6 +8,7 @@
 #include "api/status.h"
 #include "api/storage_class.h"
 #include "api/util.h"
+#include "api/volume_binding.h"
 
 namespace tools {
 
@@ -26,11 +27,6 @@ constexpr std::string_view kAttachment = "attachment ";
 constexpr const char* kAsked = "volume.kubernetes.io/storage-provisioner";
 constexpr const char* kMadeBy = "pv.kubernetes.io/provisioned-by";
 constexpr const char* kDefault = "storageclass.kubernetes.io/is-default-class";
-
-api::Quantity storage(const google::protobuf::Map<std::string, api::resource::Quantity>& amounts) {
-    const auto it = amounts.find("storage");
-    return it == amounts.end() ? api::Quantity() : api::Quantity::from(it->second);
-}
 
 template <class T>
 bool says(const T& object, const char* annotation, std::string_view value) {
@@ -179,12 +175,12 @@ base::Task<void> HollowVolumes::attach(std::string name) {
 
 // First the volume, so that who dies in between begins again.
 base::Task<void> HollowVolumes::resize(api::Ptr<PersistentVolumeClaim> claim) {
-    const auto wanted = storage(claim->spec().resources().requests());
+    const auto wanted = api::requested_storage(*claim);
     const auto volume = volumes_.get_as<PersistentVolume>(claim->spec().volumename());
     if (volume == nullptr || claim->status().phase() != "Bound" ||
-        wanted <= storage(claim->status().capacity()))
+        wanted <= api::storage_in(claim->status().capacity()))
         co_return base::Status();
-    if (storage(volume->spec().capacity()) < wanted) {
+    if (api::storage_in(volume->spec().capacity()) < wanted) {
         auto grown = api::copy(*volume);
         (*grown->mutable_spec()->mutable_capacity())["storage"] = wanted.to_message();
         CO_TRY_VOID(co_await client_->update<PersistentVolume>(std::move(grown)));

@@ -13,6 +13,7 @@
 #include "api/codec/reader.h"
 #include "api/schema/cel/formats.h"
 #include "api/schema/cel/pattern.h"
+#include "api/schema/cel/value.h"
 #include "api/schema/structural/checks.h"
 #include "api/schema/structural/numbers.h"
 #include "api/schema/structural/path.h"
@@ -62,12 +63,6 @@ struct Before {
         return v == nullptr || child == nullptr ? Before() : Before{v, child};
     }
 };
-
-std::size_t count_characters(std::string_view s) {
-    return static_cast<std::size_t>(std::count_if(s.begin(), s.end(), [](char c) {
-        return (static_cast<unsigned char>(c) & 0xC0U) != 0x80U;
-    }));
-}
 
 bool has_duplicates(const json::array& list) {
     std::unordered_set<std::string> seen;
@@ -234,7 +229,7 @@ Result Checker::enumeration(const json::value& v, const Node& node, const Path& 
 Result Checker::string(std::string_view s, const Node& node, const Path& at) const {
     Result out;
     const json::value v(json::string_view(s.data(), s.size()));
-    const auto length = static_cast<std::int64_t>(count_characters(s));
+    const auto length = static_cast<std::int64_t>(cel::count_characters(s));
     if (node.max_length && length > *node.max_length) {
         out.add(FieldError::too_long(path(at), static_cast<std::size_t>(*node.max_length)));
     } else if (node.min_length && length < *node.min_length) {

@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <charconv>
 
+#include "api/conditions.h"
 #include "api/pod.h"
 #include "api/proto/authentication_v1.pb.h"
 #include "api/proto/core_v1_config.pb.h"
@@ -48,9 +49,7 @@ WallTime creation_time(const api::core::Pod& pod) {
 }
 
 bool is_evicted(const api::core::Pod& pod) {
-    return std::ranges::any_of(pod.status().conditions(), [](const auto& condition) {
-        return condition.type() == "DisruptionTarget" && condition.status() == "True";
-    });
+    return api::is_condition_true(pod.status().conditions(), "DisruptionTarget");
 }
 
 }  // namespace
