@@ -24,7 +24,7 @@ void H1ClientConnection::run(const std::shared_ptr<ClientCall>& call) {
     call_ = call;
     call->reused = used_;
     used_ = true;
-    sent_ = answered_ = false;
+    sent_ = false;
     const Request& r = call->request;
     parser_.reset(r.method == "HEAD");
     out_head_ = r.method + " " + r.target + " HTTP/1.1\r\n";
@@ -67,7 +67,6 @@ void H1ClientConnection::fill(std::string* out) {
 
 void H1ClientConnection::on_data(std::string_view bytes) {
     if (!call_) return close(base::unavailable("the server sent unexpected data"));
-    answered_ = true;
     if (!stash_.empty()) {
         stash_.append(bytes);
         return;

@@ -167,7 +167,6 @@ class H1ClientConnection final : public TransportOwner,
     base::SteadyTime idle_since_{};
     std::string stash_;
     bool sent_ = false;
-    bool answered_ = false;  // the first byte of the response is in
     bool ended_ = false;
     bool used_ = false;
     bool retired_ = false;

@@ -67,7 +67,6 @@ class H2Stream {
     // The stream is over; stream_session() is null from now on. `code`: RFC 9113's error code.
     virtual void on_stream_close(std::uint32_t code) = 0;
 
-    std::int32_t stream_id() const { return id_; }
     H2Session* stream_session() const { return session_; }
     std::size_t stream_queued() const { return queued_; }
     bool headers_sent() const { return headers_sent_; }

@@ -42,8 +42,6 @@ class ReplicaHost {
     ReplicaHost& operator=(const ReplicaHost&) = delete;
 
     Replica& replica() { return *replica_; }
-    // Where the other members reach this one.
-    std::uint16_t peer_port() const { return peers_->port(); }
 
   private:
     explicit ReplicaHost(base::Loop& loop);
