@@ -8,6 +8,7 @@
 #include "api/codec/json.h"
 #include "api/names.h"
 #include "api/proto/admissionregistration_v1.pb.h"
+#include "api/schema/cel/type.h"
 #include "api/util.h"
 #include "base/ascii.h"
 #include "api/kinds/admission_rules.h"
@@ -50,14 +51,10 @@ void check_param_kind(const admission::ParamKind& kind, const Place& at) {
 }
 
 std::string bad_identifier(std::string_view name) {
-    constexpr std::string_view kReserved[] = {
-        "true",     "false",   "null",      "in",       "as",  "break",  "const",
-        "continue", "else",    "for",       "function", "if",  "import", "let",
-        "loop",     "package", "namespace", "return",   "var", "void",   "while"};
     constexpr const char* kLetters = "_abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ";
     const bool right = std::string_view(kLetters).find(name[0]) != name.npos &&
                        name.find_first_not_of(std::string(kLetters) + "0123456789") == name.npos &&
-                       std::ranges::find(kReserved, name) == std::end(kReserved);
+                       !api::cel::is_reserved(name);
     return right ? "" : "must be a valid CEL identifier";
 }
 

@@ -15,13 +15,6 @@ namespace {
 constexpr std::size_t kOperations = 64;
 constexpr double kSlowSeconds = 0.1;
 
-std::vector<double> doubling(double first, int count) {
-    std::vector<double> out;
-    for (; count > 0; --count, first *= 2)
-        out.push_back(first);
-    return out;
-}
-
 double seconds_since(OperationClock::time_point began) {
     return std::chrono::duration<double>(OperationClock::now() - began).count();
 }
@@ -37,7 +30,7 @@ base::Histogram& apply_histogram(std::size_t operation, bool success) {
     name[0] = static_cast<char>(std::toupper(static_cast<unsigned char>(name[0])));
     auto& made = base::metrics().histogram(
         "etcd_server_apply_duration_seconds", "Latency of applying a Raft log entry, in seconds.",
-        doubling(0.0001, 20),
+        base::exponential_bounds(0.0001, 2, 20),
         {{"op", name}, {"success", success ? "true" : "false"}, {"version", "v3"}});
     place.store(&made, std::memory_order_release);
     return made;
@@ -45,9 +38,9 @@ base::Histogram& apply_histogram(std::size_t operation, bool success) {
 
 base::Histogram& range_histogram(bool success) {
     static const auto make = [](const char* label) -> base::Histogram& {
-        return base::metrics().histogram("etcd_server_range_duration_seconds",
-                                         "Latency of range requests, in seconds.",
-                                         doubling(0.0001, 20), {{"success", label}});
+        return base::metrics().histogram(
+            "etcd_server_range_duration_seconds", "Latency of range requests, in seconds.",
+            base::exponential_bounds(0.0001, 2, 20), {{"success", label}});
     };
     static base::Histogram& good = make("true");
     static base::Histogram& bad = make("false");
@@ -65,7 +58,7 @@ base::Histogram& compaction_histogram() {
     static base::Histogram& out = base::metrics().histogram(
         "etcd_debugging_mvcc_db_compaction_total_duration_milliseconds",
         "Time taken to remove compacted revisions from the database, in milliseconds.",
-        doubling(100, 14));
+        base::exponential_bounds(100, 2, 14));
     return out;
 }
 
