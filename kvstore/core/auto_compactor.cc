@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "base/ascii.h"
+#include "base/duration.h"
 
 namespace kvstore {
 
@@ -11,35 +12,16 @@ namespace {
 constexpr std::int64_t kHourMs = std::int64_t{3600} * 1000;
 constexpr std::int64_t kRevisionCheckMs = std::int64_t{300} * 1000;
 constexpr std::int64_t kSamplesARetention = 10;
-constexpr std::int64_t kMaxRetentionMs = 100LL * 365 * 24 * kHourMs;
 
 std::optional<std::int64_t> number(std::string_view text) {
     const auto out = base::parse_number<std::int64_t>(text);
     return out && *out >= 0 ? out : std::nullopt;
 }
 
-// "1h30m", "10s", "500ms".
 std::optional<std::int64_t> duration_ms(std::string_view text) {
-    std::int64_t sum = 0;
-    if (text.empty()) return std::nullopt;
-    while (!text.empty()) {
-        const auto digits = text.find_first_not_of("0123456789");
-        if (digits == 0 || digits == std::string_view::npos) return std::nullopt;
-        const auto count = number(text.substr(0, digits));
-        text.remove_prefix(digits);
-        const auto unit_end = std::min(text.find_first_of("0123456789"), text.size());
-        const auto unit = text.substr(0, unit_end);
-        text.remove_prefix(unit_end);
-        const std::int64_t ms = unit == "ms"  ? 1
-                                : unit == "s" ? 1000
-                                : unit == "m" ? 60'000
-                                : unit == "h" ? kHourMs
-                                              : 0;
-        if (!count || ms == 0 || *count > kMaxRetentionMs / ms) return std::nullopt;
-        sum += *count * ms;
-        if (sum > kMaxRetentionMs) return std::nullopt;
-    }
-    return sum;
+    const auto nanos = base::parse_go_duration(text);
+    if (!nanos || *nanos < 0) return std::nullopt;
+    return std::chrono::ceil<base::Millis>(std::chrono::nanoseconds(*nanos)).count();
 }
 
 }  // namespace

@@ -14,10 +14,11 @@ TEST(AutoCompactorTest, FlagsMeanWhatEtcdsDo) {
     EXPECT_EQ(AutoCompactor::parse("periodic", "")->mode, Mode::kOff);
     EXPECT_EQ(AutoCompactor::parse("periodic", "1")->retention, kHour);
     EXPECT_EQ(AutoCompactor::parse("periodic", "1h30m")->retention, 90 * kMinute);
+    EXPECT_EQ(AutoCompactor::parse("periodic", "1.5h")->retention, 90 * kMinute);
     EXPECT_EQ(AutoCompactor::parse("periodic", "500ms")->retention, 500);
     EXPECT_EQ(AutoCompactor::parse("revision", "1000")->retention, 1000);
     EXPECT_EQ(AutoCompactor::parse("revision", "1000")->mode, Mode::kRevision);
-    for (const char* bad : {"-1", "1x", "h", "99999999999h", "1h30"})
+    for (const char* bad : {"-1", "-1h", "1x", "h", "99999999999h", "1h30"})
         EXPECT_NE(AutoCompactor::parse("periodic", bad)
                       .error()
                       .message.find("--auto-compaction-retention"),
