@@ -95,10 +95,7 @@ void EventRecorder::record(const Message& about, const ResourceInfo* resource,
                            std::string_view type, std::string_view reason, std::string message) {
     if (stopped_) return;
     const auto& m = meta_of(about);
-    if (queue_.size() >= options_.max_queue || !admits(m.uid())) {
-        ++dropped_;
-        return;
-    }
+    if (queue_.size() >= options_.max_queue || !admits(m.uid())) return;
     if (message.size() > kMaxMessageBytes) message = cut_message(message);
     const auto& info = resource != nullptr ? *resource : resource_of(about.GetDescriptor());
     const auto now = wall_now();

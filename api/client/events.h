@@ -40,7 +40,6 @@ class EventRecorder {
                 const ResourceInfo* resource = nullptr);
     void warning(const Message& about, std::string_view reason, std::string message,
                  const ResourceInfo* resource = nullptr);
-    std::size_t dropped() const { return dropped_; }
 
   private:
     static constexpr std::size_t kCacheBytes = 2 << 20;
@@ -77,7 +76,6 @@ class EventRecorder {
     base::LruCache<Budget> budgets_{kCacheBytes};  // by uid
     base::UniqueFunction<void(bool)> waiter_;
     bool stopped_ = false;
-    std::size_t dropped_ = 0;
 };
 
 }  // namespace api

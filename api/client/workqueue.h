@@ -65,7 +65,6 @@ class WorkQueue {
 
     // Drops what waits and wakes all who wait in get().
     void shut_down();
-    bool is_shut_down() const { return shut_down_; }
     // Keys that wait now, the delayed ones left out.
     std::size_t size() const { return order_.size(); }
     std::size_t delayed() const { return due_.size(); }

@@ -79,7 +79,6 @@ base::Result<Envelope> decode_envelope(std::string_view bytes) {
             }
         }
         if (field.number == 2) out.raw = field.bytes;
-        if (field.number == 3) out.content_encoding = field.bytes;
         if (field.number == 4) out.content_type = field.bytes;
     }
     return out;

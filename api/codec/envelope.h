@@ -17,7 +17,6 @@ struct Envelope {
     TypeMeta type;
     std::string_view raw;  // the message's bytes; points into what was decoded
     std::string content_type;
-    std::string content_encoding;
 };
 
 std::string encode_envelope(const TypeMeta& type, const google::protobuf::Message& message);
