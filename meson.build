@@ -147,6 +147,10 @@ endif
 is_installed = not meson.is_subproject()
 # The programs load no shared library, and so run on any Linux.
 is_static = with_programs and get_option('prefer_static')
+if is_static
+  # The linker then drops the functions that a program never calls, or has inlined everywhere.
+  add_project_arguments('-ffunction-sections', language: 'cpp')
+endif
 
 # Of what is built along, from subprojects/, where a system lacks a library.
 others = ['werror=false', 'warning_level=0']
