@@ -128,10 +128,9 @@ TEST_F(TablesEnvTest, WithAReasonItCompacts) {
     env_.hold_back({[&] { return too_much.load(); }, nullptr});
     leave_two_tables();
     too_much = true;
-    for (int i = 0; i < 10; ++i)
-        ASSERT_TRUE(db_->Put({}, "more", "v").ok());
-    ASSERT_TRUE(db_->Write({}, nullptr).ok());  // it asks when it has written the memtable out
-    EXPECT_TRUE(eventually([&] { return tables() < 3; }));
+    env_.reconsider();
+    EXPECT_TRUE(eventually([&] { return tables() == 1; }));
+    env_.let_go();
 }
 
 TEST_F(TablesEnvTest, ACompactionThatIsPendingAtStartupObeysThePolicy) {
