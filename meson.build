@@ -147,7 +147,7 @@ endif
 is_installed = not meson.is_subproject()
 # The programs load no shared library, and so run on any Linux.
 is_static = with_programs and get_option('prefer_static')
-if is_static
+if is_static and host_machine.cpu_family() == 'x86_64'
   # The linker then drops the functions that a program never calls, or has inlined everywhere.
   add_project_arguments('-ffunction-sections', language: 'cpp')
 endif

@@ -22,6 +22,10 @@ std::optional<bool> outcome_of(const std::map<NodeId, bool>& votes, const Config
     return std::nullopt;
 }
 
+bool are_quorum(const Config& config, NodeId one, NodeId other) {
+    return config.majority([&](NodeId id) { return id == one || id == other; });
+}
+
 }  // namespace
 
 void Core::reset_election_timer(std::uint32_t low, std::uint32_t high) {
@@ -69,8 +73,8 @@ bool Core::rejects_in_same_round(const Message& m) {
         !is_same_round(m.term) || hard_.vote == kNobody || leader_ != kNobody)
         return false;
     // A candidate gives way if that alone elects the other.
-    const auto is_either = [&](NodeId id) { return id == options_.id || id == m.from; };
-    if (hard_.vote == options_.id && m.term > hard_.term && config().majority(is_either))
+    if (hard_.vote == options_.id && m.term > hard_.term &&
+        are_quorum(config(), options_.id, m.from))
         return false;
     Message no = make(MessageType::kVoteResponse, m.from);
     no.term = m.term;
@@ -275,8 +279,11 @@ void Core::handle_vote_request(const Message& m) {
     if (grant) answer.term = m.term;
     if (pre) {
         send(std::move(answer));
-        // The sender cannot win, so the election need not wait for this member's timer.
-        if (!is_up_to_date && leader_ != kNobody && !heard_from_leader()) campaign(true, false);
+        // The sender cannot win, so the election need not wait for this member's timer. In a larger
+        // group, several members would start at the same moment.
+        if (!is_up_to_date && leader_ != kNobody && !heard_from_leader() &&
+            are_quorum(config(), options_.id, m.from))
+            campaign(true, false);
         return;
     }
     if (grant) {
